@@ -18,13 +18,13 @@ namespace pelton::sim {
 
 class Machine {
  public:
-  explicit Machine(const std::function<broker::BrokerConfig(World&)>& config)
-      : disk_(world_), network_(world_), broker_(world_, disk_, network_, config(world_), {}) {}
+  Machine(const std::function<broker::BrokerConfig(World&)>& config, const SimIo::Shape& shape)
+      : disk_(world_), network_(world_), broker_(world_, disk_, network_, config(world_), shape) {}
 
   // The machine lives until the program ends, because a simulated process that has ended must not be destroyed.
-  static Machine& create(const std::function<broker::BrokerConfig(World&)>& config) {
+  static Machine& create(const std::function<broker::BrokerConfig(World&)>& config, const SimIo::Shape& shape = {}) {
     static auto& all = *new std::deque<Machine>;
-    return all.emplace_back(config);
+    return all.emplace_back(config, shape);
   }
 
   // `done` is called only every `period` steps, because it may be slow.

@@ -71,6 +71,7 @@ sim_dep = declare_dependency(link_with : sim_libs, dependencies : [broker_dep, p
 # These files are compiled as one unit, so each has a namespace of its own.
 sources = files(
   'backpressure_test.cc',
+  'cold_readers_test.cc',
   'disk_test.cc',
   'earlier_writes_test.cc',
   'evidence_crash_test.cc',

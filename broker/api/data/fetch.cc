@@ -22,6 +22,7 @@
 #include "broker/data/fetch/delayed_fetch.h"
 #include "broker/data/fetch/fetch_session.h"
 #include "broker/data/fetch/pipelined_fetch.h"
+#include "broker/data/fetch/response_shares.h"
 #include "broker/data/fetch/session_watches.h"
 #include "broker/network/net/connection_set.h"
 #include "broker/replica/isr/isr_shard.h"
@@ -555,7 +556,7 @@ void admit(BrokerShard& here, Request& request) {
   Passes passes(request, fetch.position, fetch.slots.size());
   passes.each(fetch.slots, [&](FetchSlot* slot) {
     if (fetch.shared_bytes == 0) request.set_subject({slot->topic_id, slot->index});
-    slot->send_bytes = fetch.delayed->share_of(*slot, fetch.shared_bytes);
+    slot->send_bytes = share_of(*slot, fetch.shared_bytes, fetch.delayed->limits().max_bytes);
     fetch.shared_bytes += slot->send_bytes;
     if (fetch.authorizes_again) authorize_again(topics, *slot);
     fetch.send_bytes += slot->send_bytes;

@@ -13,6 +13,12 @@
 #include "reactor/base/duration.h"
 
 namespace pelton::broker {
+namespace {
+
+// Many consumers with full responses can need more of a disk than it delivers within their request.timeout.ms of 30 s.
+constexpr uint64_t kMaxLoadingNs = 5'000'000'000;
+
+}  // namespace
 
 DelayedFetch::DelayedFetch(BrokerShard& home, const Sharded<const FetchShard>& shards, Request& request, Done done)
     : home_(home), shards_(shards), request_(request), done_(done) {
@@ -52,6 +58,8 @@ void DelayedFetch::read() {
       if (step.must_yield()) return defer(&DelayedFetch::read);
     watches_->sort_slots();
   }
+  shares_ = {};
+  overdue_ns_ = home_.shard.loop().now_ns() + kMaxLoadingNs;
   position_ = 0;
   distribute();
 }
@@ -63,18 +71,27 @@ void DelayedFetch::distribute() {
     if (slot.shard == kNoShard) continue;
     only_shard_ = only_shard_.value_or(slot.shard) == slot.shard ? slot.shard : kNoShard;
     unwatch(slot);
+    slot.granted_after.reset();
+    slot.cold_bytes.reset();
     if (is_remote(slot) && !needs_owner(slot)) {
       shards_[home_.shard.id()].sessions.count_visit();
       continue;
     }
-    const auto create = [&]() -> FetchPart& {
-      auto& part = request_.make_state<FetchPart>(*this, slot.shard);
-      part.next = std::exchange(parts_, &part);
-      return part;
-    };
-    parts_by_shard_.find_or_create(slot.shard, create).add(slot);
+    part_of(slot).add(slot);
   }
   if (!has_waited_ && only_shard_) request_.works_on(*only_shard_);
+  read_parts();
+}
+
+FetchPart& DelayedFetch::part_of(const FetchSlot& slot) {
+  return parts_by_shard_.find_or_create(slot.shard, [&]() -> FetchPart& {
+    auto& part = request_.make_state<FetchPart>(*this, slot.shard);
+    part.next = std::exchange(parts_, &part);
+    return part;
+  });
+}
+
+void DelayedFetch::read_parts() {
   unread_parts_ = 1;  // The fetch must not go on inside the loop.
   for (FetchPart* part = parts_; part != nullptr; part = part->next) {
     ++unread_parts_;
@@ -95,9 +112,27 @@ bool DelayedFetch::needs_owner(FetchSlot& slot) {
 
 void DelayedFetch::on_part_read() {
   if (--unread_parts_ > 0) return;
+  if (needs_disk_) {
+    position_ = shares_.begin_round();
+    return defer(&DelayedFetch::hand_out);  // Rounds that never wait must not nest.
+  }
   found_ = {};
   position_ = 0;
   gather();
+}
+
+void DelayedFetch::hand_out() {
+  if (home_.stopping || Connection::of(request_).ends()) overdue_ns_ = 0;
+  const bool overdue = home_.shard.loop().now_ns() >= overdue_ns_;
+  for (WorkStep step(home_.shard.loop().budget()); position_ < slots_.size(); ++position_) {
+    if (step.must_yield()) return defer(&DelayedFetch::hand_out);
+    FetchSlot& slot = *slots_[position_];
+    const ResponseShares::Verdict verdict = shares_.offer(slot, limits_.max_bytes, overdue);
+    if (verdict == ResponseShares::Verdict::kEndRound) break;
+    if (verdict == ResponseShares::Verdict::kLoad) part_of(slot).add(slot);
+  }
+  needs_disk_ = shares_.has_loads();
+  read_parts();
 }
 
 void DelayedFetch::gather() {
@@ -106,7 +141,7 @@ void DelayedFetch::gather() {
     FetchSlot& slot = *slots_[position_];
     // A partition that was refused before any read does not keep the others from waiting.
     if (slot.shard == kNoShard) continue;
-    found_.sendable_bytes += share_of(slot, found_.sendable_bytes);
+    found_.sendable_bytes += share_of(slot, found_.sendable_bytes, limits_.max_bytes);
     found_.urgent = found_.urgent || slot.is_urgent();
     if (slot.remote_wait) found_.awaits_store = &slot;
     if (!is_remote(slot) || slot.has_unread || slot.is_urgent() || subscriptions().is_over_budget()) continue;
@@ -123,18 +158,6 @@ bool DelayedFetch::satisfied() const {
   if (!only_shard_ || expired_ || home_.stopping || found_.urgent) return true;
   if (limits_.max_wait_ms <= 0 && !remote) return true;
   return found_.sendable_bytes >= static_cast<uint64_t>(std::max(limits_.min_bytes, remote ? 1 : 0));
-}
-
-uint32_t DelayedFetch::share_of(const FetchSlot& slot, uint64_t sent) const {
-  if (slot.slice.length == 0) return 0;
-  int64_t left = limits_.max_bytes - static_cast<int64_t>(sent);
-  uint32_t take = static_cast<uint32_t>(std::clamp<int64_t>(left, 0, slot.slice.length));
-  // Each part has read its first batch whole; only the first of all is given beyond its limits.
-  bool whole = std::min<int64_t>(take, slot.max_bytes) >= slot.slice.first_batch_bytes;
-  if (!whole) take = sent > 0 ? 0 : slot.slice.first_batch_bytes;
-  // A stream can continue only after its whole slice.
-  if (slot.stream.active() && take < slot.slice.length) return sent > 0 ? 0 : slot.slice.length;
-  return std::min(take, slot.slice.length);
 }
 
 // ---------------------------------------------------------------- waiting

@@ -2,7 +2,8 @@
 //
 // It runs and waits on the shard of the connection. It watches each partition through a subscription, and reads its
 // own shard's from their logs. Another shard gets a FetchPart only for the slots that no subscription can serve. Only
-// slices and numbers cross shards, never records. Each pass over the slots runs in steps of the WorkBudget.
+// slices and numbers cross shards, never records. Each pass over the slots runs in steps of the WorkBudget. If slots
+// need the disk, the parts return for those that ResponseShares gives a share.
 //
 // A fetch of many partitions also updates its session and builds its response in steps. No other connection can resume
 // the session while it is being updated or copied, and a fetch whose session another fetch still uses does both in one
@@ -21,6 +22,7 @@
 #include "broker/core/shard/broker_shard.h"
 #include "broker/core/shard/sharded.h"
 #include "broker/data/fetch/fetch_slot.h"
+#include "broker/data/fetch/response_shares.h"
 #include "broker/data/fetch/shelved_fetch.h"
 #include "reactor/core/shard_index.h"
 #include "reactor/core/timer_wheel.h"
@@ -39,8 +41,6 @@ class DelayedFetch {
   // Reads, waits if it must, and calls `done`. `slots` are in the order in which they share max_bytes.
   // With `watches`, the fetch also covers the session's idle partitions, and slots() gains those that have changed.
   void start(const FetchLimits& limits, std::span<FetchSlot*> slots, SessionWatches* watches);
-  // Returns the bytes of the slot's slice that the response carries, if the slots before it carry `sent` bytes.
-  uint32_t share_of(const FetchSlot& slot, uint64_t sent) const;
 
   // Gives up a wait for a single partition, and says what is waited for. nullopt: it does not wait so.
   std::optional<ShelvedFetch::Wait> take_wait();
@@ -65,6 +65,8 @@ class DelayedFetch {
   bool is_remote(const FetchSlot& slot) const { return slot.shard != home_.shard.id(); }
   FetchSubscriptions& subscriptions() const { return shards_[home_.shard.id()].subscriptions; }
   uint64_t enough_bytes() const { return static_cast<uint64_t>(std::max(limits_.min_bytes, 1)); }
+  // Only the first read shows a follower's progress, which may be outdated after a wait.
+  bool is_first_read() const { return !has_waited_; }
   void defer(Step step);
   void run_deferred();
 
@@ -72,7 +74,10 @@ class DelayedFetch {
   void read();
   void distribute();
   bool needs_owner(FetchSlot& slot);
+  FetchPart& part_of(const FetchSlot& slot);
+  void read_parts();
   void on_part_read();
+  void hand_out();
   void gather();
   bool satisfied() const;
 
@@ -105,8 +110,11 @@ class DelayedFetch {
   ShardIndex<FetchPart> parts_by_shard_;
   uint32_t unread_parts_ = 0;
   std::optional<ShardId> only_shard_;  // It is kNoShard once slots of two shards have been seen.
+  ResponseShares shares_;
+  uint64_t overdue_ns_ = 0;  // From this time on, a response that has a batch waits for no further load.
   Findings found_;
   Stage stage_ = Stage::kReading;
+  bool needs_disk_ = false;  // This read has met a slot that is not cached.
   bool has_waited_ = false;
   bool expired_ = false;           // The time is over, or the client wants its response now.
   bool wakes_ = false;             // A partition needs a response, whatever the number of bytes.

@@ -30,6 +30,7 @@ void FetchPart::read() {
   if (reading_ == nullptr) return fetch_.on_part_read();
   BrokerShard& home = fetch_.home_;
   bytes_ = 0;
+  overdue_ns_ = fetch_.overdue_ns_;
   waits_.skip_to(home.shard.loop().recent_ns());
   if (shard_ == home.shard.id()) {
     here_ = &home;
@@ -63,17 +64,33 @@ void FetchPart::begin_wait(WaitCause cause, const FetchSlot* slot) {
 void FetchPart::read_more() {
   if (waits_.current().cause == WaitCause::kDisk) begin_wait(WaitCause::kShard);
   for (WorkStep step(here_->shard.loop().budget()); reading_ != nullptr; reading_ = reading_->next) {
+    if (loads_.size() == kMaxLoads) break;
     if (step.must_yield()) return defer(&FetchPart::read_more);
     FetchSlot& slot = *reading_;
     if (!read_slot(slot)) return begin_wait(WaitCause::kDisk, &slot);
-    if (slot.slice.length > 0) step.add_cost(kCostOfRecords);
-    bytes_ += slot.slice.length;
-    // The view arrives before the report, and spares the origin its next visit.
-    if (slot.subscription && here_ != &fetch_.home_ && !slot.has_unread && slot.error == proto::ErrorCode::kNone)
-      slot.subscription->refresh(*here_);
+    if (slot.slice.length > 0 || slot.cold_bytes || slot.granted_after) step.add_cost(kCostOfRecords);
   }
-  cold_.reset();
-  report();
+  awaits_load_ = !loads_.empty();
+  awaits_load_ ? begin_wait(WaitCause::kDisk, &loads_.front().slot) : report();
+}
+
+void FetchPart::continue_load(Load& load) {
+  PartitionRead attempt(*here_, owner_, fetch_.limits_, load.slot);
+  const bool reads = attempt.find() != nullptr && attempt.prepare(fetch_.is_first_read());
+  if (reads && !attempt.load(load.cold, &load, &FetchPart::on_loaded)) return;
+  end_slot(load.slot);
+  loads_.remove_if([&](const Load& each) { return &each == &load; });
+  if (std::exchange(awaits_load_, false)) read_more();
+}
+
+void FetchPart::on_loaded(void* load) { static_cast<Load*>(load)->part.continue_load(*static_cast<Load*>(load)); }
+
+void FetchPart::end_slot(FetchSlot& slot) {
+  bytes_ += slot.slice.length;
+  has_cold_slots_ = has_cold_slots_ || slot.cold_bytes;
+  // The view arrives before the report, and spares the origin its next visit.
+  if (slot.subscription && here_ != &fetch_.home_ && !slot.has_unread && slot.error == proto::ErrorCode::kNone)
+    slot.subscription->refresh(*here_);
 }
 
 // The slots are read in order, but their logs can be opened in parallel.
@@ -88,11 +105,15 @@ void FetchPart::request_opens() {
 }
 
 bool FetchPart::read_slot(FetchSlot& slot) {
+  if (slot.granted_after) {
+    const bool is_too_late = bytes_ > 0 && here_->shard.loop().now_ns() >= overdue_ns_;
+    if (!is_too_late) continue_load(loads_.emplace_back(Load{.part = *this, .slot = slot}));
+    return true;
+  }
   owner_.sessions.count_visit();
   PartitionRead attempt(*here_, owner_, fetch_.limits_, slot);
   Partition* partition = attempt.find();
-  if (partition == nullptr) return true;
-  if (partition->log().unopened()) {
+  if (partition != nullptr && partition->log().unopened()) {
     if (std::exchange(opens_requested_, true) || slot.next == nullptr) {
       here_->partitions->opener().when_open(slot.topic_id, slot.index, [this] { read_more(); });
     } else {
@@ -101,21 +122,25 @@ bool FetchPart::read_slot(FetchSlot& slot) {
     }
     return false;
   }
-  // Only the first read shows a follower's progress, which may be outdated after a wait.
-  if (!attempt.prepare(/*first_read=*/!fetch_.has_waited_)) return true;
-  return attempt.read(bytes_, cold_, this, [](void* self) { static_cast<FetchPart*>(self)->read_more(); });
+  if (partition != nullptr && attempt.prepare(fetch_.is_first_read())) attempt.read_cached(bytes_);
+  end_slot(slot);
+  return true;
 }
 
 void FetchPart::report() {
   waits_.count_as(waits_.current(), here_->shard.loop().recent_ns());
   if (here_ != &fetch_.home_) return here_->shard.send(fetch_.home_.shard.id(), report_);
-  fetch_.request().waits().join(waits_);
-  fetch_.on_part_read();
+  end_read();
 }
 
 void FetchPart::on_report(Shard& origin) {
   const MeteredScope metered(origin.io(), fetch_.request().time_meter);
+  end_read();
+}
+
+void FetchPart::end_read() {
   fetch_.request().waits().join(waits_);
+  if (std::exchange(has_cold_slots_, false)) fetch_.needs_disk_ = true;
   fetch_.on_part_read();
 }
 

@@ -2,9 +2,13 @@
 //
 // It is state of the request. From read() until its report, the part and its slots belong to the owning shard, which
 // reads them in steps of its WorkBudget. That costs one message each way, unless the owner is the origin.
+//
+// It waits for the disk only for slots that have been granted their share of the response, and loads several at a time.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <list>
 #include <memory>
 
 #include "broker/core/common/waits.h"
@@ -28,6 +32,14 @@ class FetchPart {
 
  private:
   using Step = void (FetchPart::*)();
+  // With more, the fetch would pass through the disk's queue less often, but each other reader would wait for them.
+  static constexpr size_t kMaxLoads = 8;
+
+  struct Load {
+    FetchPart& part;
+    FetchSlot& slot;
+    std::unique_ptr<storage::ColdRead> cold;
+  };
 
   void on_command(Shard& owner);
   void on_report(Shard& origin);
@@ -35,9 +47,13 @@ class FetchPart {
   void run_deferred();
   void begin_wait(WaitCause cause, const FetchSlot* slot = nullptr);
   void read_more();
-  bool read_slot(FetchSlot& slot);  // false: the disk was asked
+  bool read_slot(FetchSlot& slot);  // Returns false if it waits for the log to be opened.
+  void continue_load(Load& load);
+  static void on_loaded(void* load);
+  void end_slot(FetchSlot& slot);
   void request_opens();
   void report();
+  void end_read();
 
   DelayedFetch& fetch_;
   const FetchShard& owner_;
@@ -45,10 +61,13 @@ class FetchPart {
   FetchSlot* reading_ = nullptr;  // the next to be read
   FetchSlot* last_ = nullptr;
   FetchSlot* opening_ = nullptr;  // The opening of its log is requested next.
-  std::unique_ptr<storage::ColdRead> cold_;  // while the disk is asked
+  std::list<Load> loads_;
   ShardId shard_;
+  bool awaits_load_ = false;  // The end of a load continues the read.
+  bool has_cold_slots_ = false;
   bool opens_requested_ = false;
   uint64_t bytes_ = 0;
+  uint64_t overdue_ns_ = 0;  // It is a copy, because the origin may change that of the fetch.
   Waits waits_;
   Step next_step_ = nullptr;
   DeferredWork deferred_ = DeferredWork::bind<&FetchPart::run_deferred>(this);

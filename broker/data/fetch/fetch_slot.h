@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -71,6 +72,8 @@ struct ReadResult {
   bool has_news = false;    // It has remote records, or see has_news_for_follower().
   bool has_unread = false;  // The offset is below the reader's limit, even if the slice is empty.
   int32_t preferred_replica = -1;
+  // It is set if the records need the disk, and nothing has been loaded. It estimates their bytes in the response.
+  std::optional<uint32_t> cold_bytes;
   int64_t high_watermark = -1;
   int64_t last_stable_offset = -1;
   int64_t log_start_offset = -1;
@@ -96,6 +99,8 @@ struct FetchSlot : FetchPosition, ReadResult, private PartitionWatch {
   std::string_view topic;
   ShardId shard = kNoShard;  // kNoShard: `error` is the answer
   uint32_t send_bytes = 0;   // of the slice, after the request's limit
+  // It is set once the slot may use the disk. The slots before it are expected to take this much of the response.
+  std::optional<uint32_t> granted_after;
   SubscriptionRef<FetchSubscription> subscription;
 
  private:

@@ -7,6 +7,7 @@ sources = files(
   'partition_read.cc',
   'pipelined_fetch.cc',
   'replica_reads.cc',
+  'response_shares.cc',
   'subscribed_reads.cc',
   'session_watches.cc',
   'shelved_fetch.cc',

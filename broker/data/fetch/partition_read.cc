@@ -11,6 +11,8 @@
 #include "reactor/base/event_log.h"
 #include "storage/format/placeholders.h"
 #include "storage/log/core/active_producers.h"
+#include "storage/log/core/log_reader.h"
+#include "storage/log/core/segment_list.h"
 #include "storage/segment/read_windows.h"
 #include "storage/segment/whole_batches.h"
 
@@ -33,10 +35,27 @@ void log_sent_gap(const Partition& partition, int32_t follower, const storage::F
                       {"first_offset", first.base_offset()}});
 }
 
+// Returns a generous guess at the bytes from `offset` to the end of its segment, without the index. A guess that is too
+// high costs a further round of the hand-out, and one that is too low loads bytes that the response has no room for.
+uint64_t estimate_slice(storage::Log& log, int64_t offset) {
+  constexpr double kSkewOfRecordSizes = 4;
+  if (offset < log.local_log_start_offset()) return UINT64_MAX;
+  const storage::SegmentList& segments = log.reader().segments();
+  const size_t index = segments.index_of(offset);
+  const int64_t end = segments.end_of(index, log.written_end().offset);
+  const int64_t offsets = std::max<int64_t>(end - segments[index].base_offset(), 1);
+  const double unread = static_cast<double>(end - offset) / static_cast<double>(offsets);
+  return static_cast<uint64_t>(std::clamp(kSkewOfRecordSizes * unread, 0.0, 1.0) *
+                               static_cast<double>(segments[index].written()));
+}
+
+// A fetch that waits at this position reads again at once if the partition has records for it.
+storage::LogPosition no_place(const FetchSlot& slot) { return {.offset = slot.fetch_offset, .segment_base = -1}; }
+
 // The slice has no place in a segment, and waiting for min_bytes would not make it longer.
 void respond_with_placeholders(FetchSlot& slot, storage::FileSlice slice) {
   slot.slice = std::move(slice);
-  slot.start = {.offset = slot.fetch_offset, .segment_base = -1};
+  slot.start = no_place(slot);
   slot.has_news = true;
 }
 
@@ -62,41 +81,64 @@ bool PartitionRead::prepare(bool first_read) {
   bool reads = check_divergence();
   if (slot_.error != ErrorCode::kNone) return false;
   if (reads && partition_->is_replicated()) reads = apply_cluster_rules(first_read);
-  // The limit and the offsets are taken together, so a response has no record above its high watermark.
+  take_offsets();
+  return reads && !limits_.only_acknowledges;
+}
+
+// The limit and the offsets are taken together, so a response has no record above its high watermark.
+void PartitionRead::take_offsets() {
   limit_ = &read_limit(*partition_, limits_.reads_to);
   slot_.has_unread = slot_.fetch_offset < limit_->offset;
   slot_.high_watermark = partition_->high_watermark().offset;
   slot_.last_stable_offset = partition_->last_stable().offset;
   slot_.log_start_offset = log().log_start_offset();
-  return reads && !limits_.only_acknowledges;
 }
 
-bool PartitionRead::read(uint64_t bytes_before, std::unique_ptr<storage::ColdRead>& cold, void* waiter,
-                         void (*resume)(void*)) {
+void PartitionRead::read_cached(uint64_t bytes_before) {
+  if (!begin_read()) return;
+  const bool has_news = slot_.has_news;
+  if (!storage::try_lookup(*here_.storage.files, [&] { read_records(bytes_before); })) return mark_cold(has_news);
+  end_read();
+}
+
+bool PartitionRead::load(std::unique_ptr<storage::ColdRead>& cold, void* waiter, void (*resume)(void*)) {
+  if (!begin_read()) return true;
+  const auto lookup = [this] { read_records(slot_.granted_after.value_or(0)); };
+  if (!storage::run_lookup(here_.storage, cold, waiter, resume, lookup)) return false;
+  end_read();
+  return true;
+}
+
+bool PartitionRead::begin_read() {
   if (owner_.remote != nullptr && limits_.follower < 0 && log().log_start_offset() < log().local_log_start_offset()) {
     owner_.remote->note_fetch_offset(*partition_, limits_.reader, slot_.fetch_offset);
   }
   // Most partitions of a large session have nothing new.
-  if (const storage::LogPosition& end = log().written_end(); slot_.fetch_offset == end.offset) {
-    slot_.start = end;
-    return true;
-  }
-  const bool finished = storage::run_lookup(here_.storage, cold, waiter, resume, [&] { read_records(bytes_before); });
-  if (finished && slot_.slice.length > 0 && limits_.follower < 0 && slot_.start.segment_base >= 0) count_records();
-  if (finished && limits_.follower >= 0) log_sent_gap(*partition_, limits_.follower, slot_.slice);
-  if (finished) watch_for_damage();
-  return finished;
+  const storage::LogPosition& end = log().written_end();
+  if (slot_.fetch_offset != end.offset) return true;
+  slot_.start = end;
+  return false;
+}
+
+void PartitionRead::end_read() {
+  if (slot_.slice.length > 0 && limits_.follower < 0 && slot_.start.segment_base >= 0) count_records();
+  if (limits_.follower >= 0) log_sent_gap(*partition_, limits_.follower, slot_.slice);
+  watch_for_damage();
+}
+
+// The lookup was given up, so only the results of prepare() count. They are the response if the slot gets no share.
+void PartitionRead::mark_cold(bool has_news) {
+  static_cast<ReadResult&>(slot_) = {
+      .throttle = slot_.throttle, .has_news = has_news, .idle_offset = slot_.idle_offset, .start = no_place(slot_)};
+  take_offsets();
+  // Even without room, the first slot gets a batch.
+  const uint64_t expected = std::min<uint64_t>(estimate_slice(log(), slot_.fetch_offset), max_bytes_after(0));
+  slot_.cold_bytes = static_cast<uint32_t>(std::max<uint64_t>(expected, 1));
 }
 
 bool PartitionRead::read_to_limit_at_once() {
   if (slot_.fetch_offset < log().local_log_start_offset()) return false;
-  storage::LookupFiles& files = *here_.storage.files;
-  const storage::ReadsAtOnce scope(files, nullptr);
-  read_records(0);
-  if (const auto& missing = scope.missing()) {
-    if (missing->path.empty()) files.give_back(missing->file);
-    return false;
-  }
+  if (!storage::try_lookup(*here_.storage.files, [this] { read_records(0); })) return false;
   return slot_.slice.length > 0 && !slot_.is_urgent() && reaches_limit();
 }
 
@@ -187,30 +229,35 @@ void PartitionRead::count_records() {
       {.reader = limits_.reader, .start = slot_.start, .bytes = slot_.slice.length, .partial = !complete});
 }
 
-void PartitionRead::read_records(uint64_t bytes_before) {
+uint32_t PartitionRead::max_bytes_after(uint64_t bytes_before) const {
+  if (slot_.throttle == FetchSlot::Throttle::kHeld) return 0;
   // The response cannot hold more than this, whatever other shards find.
-  uint64_t left = static_cast<uint64_t>(std::max(limits_.max_bytes, 0));
+  int64_t limit = limits_.max_bytes;
   if (slot_.throttle == FetchSlot::Throttle::kLimited)
-    left = std::min(left, static_cast<uint64_t>(here_.config.cluster.leader_throttled_rate));
-  bool paused = slot_.throttle == FetchSlot::Throttle::kHeld;
-  left -= paused ? left : std::min(left, bytes_before);
-  uint64_t most = std::min<uint64_t>(left, static_cast<uint64_t>(std::max(slot_.max_bytes, 0)));
+    limit = std::min<int64_t>(limit, here_.config.cluster.leader_throttled_rate);
+  const int64_t left = std::min<int64_t>(limit - static_cast<int64_t>(bytes_before), slot_.max_bytes);
+  return static_cast<uint32_t>(std::max<int64_t>(left, 0));
+}
+
+void PartitionRead::read_records(uint64_t bytes_before) {
+  const uint32_t max_bytes = max_bytes_after(bytes_before);
   // A slice keeps its file open. While many files are open, only the first partition gets records, so that the client
   // still makes progress.
-  bool first = bytes_before == 0 && !paused;
-  bool needed = first && !limits_.behind_others;
+  const bool first = bytes_before == 0 && slot_.throttle != FetchSlot::Throttle::kHeld;
+  const bool needed = first && !limits_.behind_others;
+  // A slot that is loaded may become the first, because those before it can turn out to be empty.
+  const bool whole = first || (slot_.granted_after && max_bytes > 0);
   if (owner_.remote != nullptr && is_only_remote(log(), slot_.fetch_offset))
-    return read_remote(static_cast<uint32_t>(most), first, needed);
+    return read_remote(max_bytes, whole, needed);
   bool follower = limits_.follower >= 0;
   const bool for_repair = !follower && limits_.reads_to == ReadsTo::kLogEnd && partition_->is_replicated();
-  if (auto markers = for_repair ? log().mark_lacking(slot_.fetch_offset, static_cast<uint32_t>(most)) : std::nullopt) {
+  if (auto markers = for_repair ? log().mark_lacking(slot_.fetch_offset, max_bytes) : std::nullopt) {
     return respond_with_placeholders(slot_, std::move(*markers));
   }
-  const auto max_bytes = static_cast<uint32_t>(most);
-  auto slice = follower ? log().read_for_follower(slot_.fetch_offset, max_bytes, first, needed)
+  auto slice = follower ? log().read_for_follower(slot_.fetch_offset, max_bytes, whole, needed)
                : for_repair
-                   ? log().read(slot_.fetch_offset, max_bytes, *limit_, first, needed)
-                   : log().read_for_consumer(slot_.fetch_offset, max_bytes, *limit_, first, needed, skip_end());
+                   ? log().read(slot_.fetch_offset, max_bytes, *limit_, whole, needed)
+                   : log().read_for_consumer(slot_.fetch_offset, max_bytes, *limit_, whole, needed, skip_end());
   if (!slice) return set_error(slice.error());
   if (slice->length == 0 && first && !follower && !for_repair) {
     auto placeholders = log().cover_gap_at_end(slot_.fetch_offset, *limit_);
@@ -230,10 +277,16 @@ void PartitionRead::read_records(uint64_t bytes_before) {
       here_.storage.windows->copy_tail(slot_.slice);
     }
   }
-  // A wait needs this position, and must not read the disk for it.
-  slot_.start = slot_.slice.length > 0
-                    ? storage::LogPosition{slot_.fetch_offset, slot_.slice.segment_base, slot_.slice.position}
-                    : log().position_of(slot_.fetch_offset).value_or(log().written_end());
+  // A wait needs this position, and must not read the disk for it. New records end no wait of a slot that is held, and
+  // a response does not wait if its earlier slots have left no room.
+  const bool lacks_room = slot_.has_unread && bytes_before > 0 && max_bytes == 0 && slot_.max_bytes > 0;
+  if (slot_.slice.length > 0) {
+    slot_.start = {slot_.fetch_offset, slot_.slice.segment_base, slot_.slice.position};
+  } else if (lacks_room || slot_.throttle == FetchSlot::Throttle::kHeld) {
+    slot_.start = no_place(slot_);
+  } else {
+    slot_.start = log().position_of(slot_.fetch_offset).value_or(log().written_end());
+  }
   if (limits_.reads_to != ReadsTo::kLastStable || slot_.slice.length == 0) return;
   auto aborted = log().aborted_transactions(slot_.fetch_offset, slot_.slice);
   if (!aborted) {
@@ -244,7 +297,7 @@ void PartitionRead::read_records(uint64_t bytes_before) {
 }
 
 void PartitionRead::read_remote(uint32_t max_bytes, bool first_batch_whole, bool needed) {
-  slot_.start = {.offset = slot_.fetch_offset, .segment_base = -1};
+  slot_.start = no_place(slot_);
   if (limits_.follower >= 0) {
     slot_.error = ErrorCode::kOffsetMovedToTieredStorage;
     return;

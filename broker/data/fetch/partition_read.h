@@ -24,9 +24,12 @@ class PartitionRead {
   // Sets the slot's offsets, and returns whether it may get records. The log must have been opened. Only a request's
   // first read shows a follower's progress.
   bool prepare(bool first_read);
-  // Looks up the records that fit into a response that has `bytes_before` already. Returns false if that needs the
-  // disk, and then calls resume(waiter) later.
-  bool read(uint64_t bytes_before, std::unique_ptr<storage::ColdRead>& cold, void* waiter, void (*resume)(void*));
+  // Looks up the records that fit into a response that has `bytes_before` already. If that needs the disk, it only sets
+  // the slot's `cold_bytes`.
+  void read_cached(uint64_t bytes_before);
+  // Looks up the records of a slot that has `granted_after`. Returns false if that waits for the disk, and then calls
+  // resume(waiter) later.
+  bool load(std::unique_ptr<storage::ColdRead>& cold, void* waiter, void (*resume)(void*));
   // Returns whether it has found all records up to the limit without the disk. It counts as no client's read.
   bool read_to_limit_at_once();
 
@@ -35,7 +38,13 @@ class PartitionRead {
   // Both return false if the slot gets no records.
   bool check_divergence();
   bool apply_cluster_rules(bool first_read);
+  void take_offsets();
+  // Returns false if the reader is at the end of the log.
+  bool begin_read();
+  void end_read();
+  [[nodiscard]] uint32_t max_bytes_after(uint64_t bytes_before) const;
   void read_records(uint64_t bytes_before);
+  void mark_cold(bool has_news);
   void read_remote(uint32_t max_bytes, bool first_batch_whole, bool needed);
   // A consumer passes the placeholders below this offset. For other readers it is 0.
   [[nodiscard]] int64_t skip_end() const;

@@ -179,6 +179,7 @@ Result<FileFd> SimDisk::lock(const std::string& path) {
 Result<size_t> SimDisk::pread(FileFd fd, MutableBytes into, uint64_t position) {
   FilePtr from = file(fd);
   CHECK(!is_durable_write(fd) || is_aligned(into.data(), into.size(), position), "a direct read is not aligned");
+  blocking_read_bytes += into.size();
   if (read_fails(*from, position, into.size())) return sys_error(EIO);
   return from->read(into, position);
 }

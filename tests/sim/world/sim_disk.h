@@ -63,6 +63,7 @@ class SimDisk : public FileSystem {
   explicit SimDisk(World& world);
 
   Faults faults;
+  uint64_t blocking_read_bytes = 0;  // It counts what pread() has been asked for.
   // Renaming an unsynced file over a durable one aborts the run, unless a load rebuilds that file from the batches.
   bool checks_replacements = true;
   // A FileSystemSync makes only the paths durable that covers() has accepted, so it hides no missing sync.

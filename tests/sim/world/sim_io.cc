@@ -439,7 +439,8 @@ void SimIo::write(FileFd file, uint64_t position, WriteOp& op) {
 
 void SimIo::run_task(FileTask& task) {
   tasks_.push_back(&task);
-  act_then_end(task.done, work_delay_ns(50 * kMicro, 20 * kMilli, Fault::kSlowTask), [this, &task]() -> int64_t {
+  const uint64_t takes = work_delay_ns(shape_.task_low_ns, shape_.task_high_ns, Fault::kSlowTask);
+  act_then_end(task.done, takes, [this, &task]() -> int64_t {
     std::erase(tasks_, &task);
     world_.trace("task");
     return task.work(task.owner, disk_);

@@ -27,6 +27,8 @@ class SimIo : public Io {
     double cached = 0.7;           // chance that a range is said to be in the page cache
     uint64_t sync_low_ns = 200 * kMicro;
     uint64_t sync_high_ns = 60 * kMilli;
+    uint64_t task_low_ns = 50 * kMicro;
+    uint64_t task_high_ns = 20 * kMilli;
     double writeback_pressure = 0.0;  // This is the chance that writeback_pressure() is true.
     MachineId machine = 0;
     int64_t clock_offset_ms = 0;  // It is added to the wall clock.
