@@ -50,6 +50,7 @@ load_options_lib = static_library(
 load_sockets_dep = declare_dependency(link_with : [load_libs['sockets'], load_options_lib], dependencies : reactor_dep)
 
 load_names = [
+  'catch_up',
   'commit_probe',
   'delay_relay',
   'fan_out',

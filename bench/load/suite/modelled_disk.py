@@ -70,6 +70,10 @@ class ModelledDisk:
     def totals(self) -> Totals:
         return self._command("stall", 0)
 
+    def read_bytes(self) -> int:
+        """Returns the size of all reads that the device has completed."""
+        return 512 * int(pathlib.Path("/sys/block", self._device.name, "stat").read_text().split()[2])
+
     def stall(self, seconds: float) -> None:
         """Holds all requests, and returns when the stall has ended."""
         self._command("stall", round(seconds * 1000))

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from bench.load.suite import host, measure, paced_load, pair, volume_backlogs, volume_site
+from bench.load.suite import host, measure, paced_load, pair, volume_backlogs, volume_readers, volume_site
 from bench.load.suite.background_writes import Span, latencies_us, percentile
 from bench.load.suite.case import BROKERS, HEADLINE_ROUNDS, PELTONS, Case, Sample
 from bench.load.suite.context import MIB
@@ -158,7 +158,8 @@ def _large_logs(log_mb: int, site: Site) -> Sample:
     topic_id = _create_topic(broker, load)
     with Connection(broker.port, timeout=60) as connection:
         transactional.abort_one(connection, TOPIC, range(load.partitions))
-    options = ["--topic", TOPIC, "--existing", 1, "--partitions", load.partitions, "--in-flight", 64]
+    options = ["--topic", TOPIC, "--existing", 1, "--partitions", load.partitions, "--in-flight", 16]
+    options += ["--connections", load.partitions]  # Each connection writes to one partition.
     measure.program(
         "load_generator", "produce", *broker.program_options(), *options, "--requests", batches, timeout=LIMIT_S
     )
@@ -256,6 +257,16 @@ def _backlog_cases() -> Iterator[Case]:
         )
 
 
+def _reader_cases() -> Iterator[Case]:
+    turns = [_at_most("longest_fetch_ms", 3000, "longest fetch", "ms")]
+    competing = functools.partial(volume_readers.competing, 24, 39_000_000, 25)
+    yield _case("readers-24-at-25", "24 consumers read their backlogs from 25 MB/s", competing, turns, BROKERS)
+    text = "at most 1.5 bytes are read for each byte of the response before it begins"
+    early = [Limit("", "early_reads_per_byte", 1.5, "times", text=text)]
+    first = functools.partial(volume_readers.first_response, 400, 2_000_000, 16)
+    yield _case("first-response-400", "the first response for 400 cold partitions on 16 shards", first, early, BROKERS)
+
+
 def _start_cases() -> Iterator[Case]:
     def goals(metadata_s: int) -> list[Limit]:
         return [
@@ -272,4 +283,4 @@ def _start_cases() -> Iterator[Case]:
         yield _case(f"power-loss-logs-of-{log_mb}-mb", label, functools.partial(_large_logs, log_mb), goals(2))
 
 
-CASES = [*_load_cases(), *_backlog_cases(), *_start_cases()]
+CASES = [*_load_cases(), *_backlog_cases(), *_reader_cases(), *_start_cases()]
