@@ -152,14 +152,25 @@ class ReadCheck {
     if (const auto found = segment_.locate_in_window(offset, end, run.begin.position)) return found;
     const Result<OffsetIndex::Around> entries = segment_.entries_around(offset);
     if (!entries) return std::unexpected(entries.error());
-    // A read of a header that misses its page would start the kernel's readahead. The probe also covers the slice.
+    // A read of a header that misses its page would start the kernel's readahead.
     const uint64_t first = std::max(entries->floor.position, run.begin.position);
-    const uint64_t last = entries->next.value_or(OffsetIndexEntry{.position = end}).position;
-    if (!run.is_fresh(first, now_ns_) && !is_cached(run, first, last + max_bytes)) return sys_error(kEvicted);
+    if (!run.is_fresh(first, now_ns_) && !is_cached(run, first, slice_end(*entries, max_bytes))) {
+      return sys_error(kEvicted);
+    }
     const auto place = segment_.locate_near(*entries, offset, end, run.begin.position);
     // The offset lies in a gap, and the reader must not pass the damaged batch after it.
     if (place && !*place && run.end.position < file_end_.position) return sys_error(EBADMSG);
     return place;
+  }
+
+  // Returns a position after the slice that begins between these entries, so that the slice needs no probe of its own.
+  // Its first batch may exceed a small limit.
+  uint64_t slice_end(const OffsetIndex::Around& entries, uint64_t max_bytes) {
+    if (!entries.next) return UINT64_MAX;
+    const uint64_t end = entries.next->position + max_bytes;
+    if (max_bytes >= 2 * (entries.next->position - entries.floor.position)) return end;
+    const auto later = segment_.entries_around(entries.next->offset).value_or(OffsetIndex::Around{}).next;
+    return later ? std::max(end, later->position) : UINT64_MAX;
   }
 
   bool is_cached(const Run& run, uint64_t begin, uint64_t end) {
