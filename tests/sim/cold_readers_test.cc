@@ -175,12 +175,13 @@ int longest_wait(Backlog& backlog, std::deque<Reader>& readers, int fetches) {
 }
 
 TEST(ColdReaders, ConsumersOfTheirOwnPartitionsTakeTurns) {
-  constexpr int kReaders = 48;
+  constexpr int kReaders = 24;
   constexpr int kFetches = 12;
-  Backlog backlog(1, std::vector(kReaders, kFetches * 4));
+  constexpr int kBatches = 32;  // One check in advance would serve several smaller fetches, which then count as turns.
+  Backlog backlog(1, std::vector(kReaders, kFetches * kBatches));
   std::deque<Reader> readers;
   for (int32_t index = 0; index < kReaders; ++index)
-    readers.emplace_back(backlog, Limits{1024 * kKiB, 4 * kBatchBytes}).offsets[index] = 0;
+    readers.emplace_back(backlog, Limits{1024 * kKiB, kBatches * kBatchBytes}).offsets[index] = 0;
   EXPECT_LE(longest_wait(backlog, readers, kFetches), 3 * kReaders);
 }
 

@@ -158,7 +158,8 @@ TEST(SharedSyncs, AJournalCheckpointSyncsNoSegmentByItself) {
   Logs logs(kMany, {.min_paths = 32});
   logs.append();
   logs.append();
-  ASSERT_EQ(logs.all.back()->synced_end().offset, 1);
+  // A first batch is synced if its log is created before the journal. Every second one is left to the checkpoint.
+  ASSERT_TRUE(std::ranges::all_of(logs.all, [](const auto& log) { return log->synced_end().offset < 2; }));
   const uint64_t before = logs.syncs();
   logs.checkpoint_journal();
   EXPECT_EQ(logs.syncs() - before, 2U) << "one shared sync, and one for the removal of the journal";
