@@ -8,7 +8,6 @@
 #include <utility>
 
 #include "storage/file/backlog_trend.h"
-#include "storage/file/disk_times.h"
 #include "storage/file/limit_pace.h"
 #include "storage/file/step_queue.h"
 #include "storage/file/write_budget.h"
@@ -21,6 +20,12 @@ constexpr uint64_t kAmpleSpaceBytes = uint64_t{16} << 30;
 constexpr uint64_t kMinTypicalSyncNs = 10'000;
 // The typical sync starts as the shortest of this many.
 constexpr uint32_t kFirstSyncs = 8;
+// A disk stays paced for at least half of this time after clients have waited for it.
+constexpr uint64_t kPacedForNs = 10'000'000'000;
+// A checkpoint's sync waits at most this long for the slots of other shards.
+constexpr uint64_t kMaxReservedNs = 1'000'000'000;
+// A waiting step looks this often whether its job has been hurried.
+constexpr uint64_t kHurryPollNs = 20'000'000;
 
 // A step may take this part of the time since the last sync of a client, between the two limits below.
 constexpr uint64_t kSilencePerStep = 4;
@@ -150,8 +155,8 @@ uint64_t DiskScheduler::now_ns() const {
 
 // The store is skipped most of the time, so that shards do not take the cache line from each other.
 void DiskScheduler::note_waiting_clients(uint64_t now_ns) {
-  if (pacing_until_ns_.load(std::memory_order_relaxed) > now_ns + (kMemoryNs / 2)) return;
-  pacing_until_ns_.store(now_ns + kMemoryNs, std::memory_order_relaxed);
+  if (pacing_until_ns_.load(std::memory_order_relaxed) > now_ns + (kPacedForNs / 2)) return;
+  pacing_until_ns_.store(now_ns + kPacedForNs, std::memory_order_relaxed);
 }
 
 // The estimate falls three times as fast as it rises, so it settles at the lower quartile. A lost update is harmless.
@@ -187,7 +192,7 @@ uint64_t DiskScheduler::reserve_checkpoint_slot(uint64_t now_ns, uint64_t slot_n
   std::atomic<uint64_t>& reserved_ns = shared_->reserved_until_ns;
   uint64_t until_ns = reserved_ns.load(std::memory_order_relaxed);
   uint64_t start_ns = 0;
-  do start_ns = std::clamp(until_ns, now_ns, now_ns + kTickNs);
+  do start_ns = std::clamp(until_ns, now_ns, now_ns + kMaxReservedNs);
   while (!reserved_ns.compare_exchange_weak(until_ns, start_ns + slot_ns, std::memory_order_relaxed));
   return start_ns;
 }
@@ -315,7 +320,7 @@ void DiskScheduler::begin_step(DiskStep& step, const std::atomic<bool>& hurried)
   shared_->queue.add(step, now_ns());
   while (const uint64_t retry_ns = try_begin_locked(step, simulated_ != nullptr || hurried)) {
     const uint64_t now = now_ns();
-    step.turn.wait_for(lock, std::chrono::nanoseconds(std::min(retry_ns - std::min(retry_ns, now), kMomentNs)));
+    step.turn.wait_for(lock, std::chrono::nanoseconds(std::min(retry_ns - std::min(retry_ns, now), kHurryPollNs)));
   }
 }
 

@@ -8,7 +8,6 @@
 
 #include "reactor/base/check.h"
 #include "reactor/base/log.h"
-#include "storage/file/disk_times.h"
 
 namespace pelton::storage {
 namespace {
@@ -24,6 +23,16 @@ constexpr uint64_t kGrowthFactor = 8;
 constexpr uint64_t kCapacityPerLog = uint64_t{1} << 20;
 // A journal takes at most 1/32 of the free space, and it is not worth having if that is less than one step.
 constexpr uint64_t kFreeSpaceShare = 32;
+// A journal that could not be created or written is created again after this time.
+constexpr uint64_t kCreateAgainNs = 60'000'000'000;
+// A journal halves its size when it has not needed it for this long.
+constexpr uint64_t kShrinkAfterNs = 60'000'000'000;
+// The file system's free space is measured at most this often.
+constexpr uint64_t kMeasureSpaceNs = 1'000'000'000;
+// A round is erased when it has been released for at least this long.
+constexpr uint64_t kAgeRoundsNs = 30'000'000'000;
+// While rounds are being written, the steps of an erasure lie this far apart.
+constexpr uint64_t kErasurePauseNs = 20'000'000;
 
 // This memory is only read, so the kernel maps it to its shared zero page.
 uint8_t* journal_zeros() {
@@ -150,7 +159,7 @@ void JournalRing::on_created(int32_t result) {
   } else {
     state_ = State::kAbsent;
     const bool unsupported = result == -EINVAL;
-    create_after_ns_ = unsupported ? std::numeric_limits<uint64_t>::max() : loop_->now_ns() + kReviewNs;
+    create_after_ns_ = unsupported ? std::numeric_limits<uint64_t>::max() : loop_->now_ns() + kCreateAgainNs;
     if (!std::exchange(unavailable_logged_, true)) {
       log_info("Some shards have no commit journal in {} and sync each partition by itself: {}", directory_,
                unsupported ? "the file system does not support O_DIRECT" : to_string(SysError{-result}));
@@ -190,7 +199,7 @@ void JournalRing::choose_size() {
   const uint64_t needed = std::min(capacity(), lead + (space_.live() / kLongGrowthStep * kLongGrowthStep));
   if (wanted_size_ >= lead) wanted_size_ = std::min(std::max(wanted_size_, needed), limit_);
   if (wanted_size_ <= base || (needed > base && needed > wanted_size_ / 2)) needed_ns_ = now_ns;
-  if (now_ns < needed_ns_ + kReviewNs) return;
+  if (now_ns < needed_ns_ + kShrinkAfterNs) return;
   wanted_size_ = std::max(base, whole_blocks(wanted_size_ / 2));
   needed_ns_ = now_ns;
 }
@@ -205,7 +214,7 @@ void JournalRing::fit(bool is_full) {
   if (zeros_.in_flight() || resizing()) return;
   // A kept list lies after the rounds.
   shortens_ = control_.kept.empty() && durable_list_.length == 0 && space_.shorten(wanted_size_);
-  if (shortens_ || loop_->now_ns() >= measured_ns_ + kTickNs) {
+  if (shortens_ || loop_->now_ns() >= measured_ns_ + kMeasureSpaceNs) {
     file_size_ = space_.size();
     measured_ns_ = loop_->now_ns();
     loop_->io().run_task(resize_.on_disk(directory_));
@@ -221,11 +230,11 @@ void JournalRing::fit(bool is_full) {
 // The steps follow each other at once only while no round waits behind them. A step that fails is not repeated.
 void JournalRing::erase_stale_rounds() {
   const uint64_t now_ns = loop_->now_ns();
-  if (now_ns >= aged_ns_ + kEntryAgeNs) {
+  if (now_ns >= aged_ns_ + kAgeRoundsNs) {
     aged_ns_ = now_ns;
     space_.age();
   }
-  if (erased_sequence_ != next_sequence_ && now_ns < erased_ns_ + kMomentNs) return;
+  if (erased_sequence_ != next_sequence_ && now_ns < erased_ns_ + kErasurePauseNs) return;
   const uint64_t step = std::clamp<uint64_t>(whole_blocks(space_.size() / 8), kJournalBlock, kGrowthStep);
   const std::optional<JournalExtent> blocks = space_.take_stale(step);
   if (!blocks) return;
@@ -319,7 +328,7 @@ void JournalRing::end_rounds() {
 
 void JournalRing::note_failed_write(SysError error) {
   if (std::exchange(state_, State::kBroken) == State::kBroken) return;
-  create_after_ns_ = loop_->now_ns() + kReviewNs;
+  create_after_ns_ = loop_->now_ns() + kCreateAgainNs;
   log_warn(
       "Writing the commit journal {} failed: {}. No record is lost: the partitions are synced instead. Check the "
       "disk",

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "storage/file/disk_times.h"
-
 namespace pelton::storage {
 namespace {
 
@@ -12,6 +10,8 @@ namespace {
 constexpr uint32_t kJudgedRounds = 16;
 constexpr double kSlowFactor = 1.3;
 constexpr uint32_t kOverlapsPerSample = 128;
+// The pause before the depth rises again doubles up to this time.
+constexpr uint64_t kMaxDepthPauseNs = 60'000'000'000;
 
 bool is_slower(uint64_t ns, uint64_t than_ns) {
   return static_cast<double>(ns) > kSlowFactor * static_cast<double>(than_ns);
@@ -50,10 +50,10 @@ void RoundDepth::on_ended(bool overlapped, uint64_t took_ns, uint64_t now_ns) {
   if (std::exchange(slow_, 0) > kJudgedRounds / 2) {
     --depth_;
     raise_after_ns_ = now_ns + pause_ns_;
-    pause_ns_ = std::min(2 * pause_ns_, kReviewNs);
+    pause_ns_ = std::min(2 * pause_ns_, kMaxDepthPauseNs);
     return;
   }
-  if (was_raised) pause_ns_ = kTickNs;
+  if (was_raised) pause_ns_ = kFirstPauseNs;
   raise(now_ns);
 }
 

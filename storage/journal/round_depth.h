@@ -8,8 +8,6 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "storage/file/disk_times.h"
-
 namespace pelton::storage {
 
 class RoundDepth {
@@ -26,6 +24,8 @@ class RoundDepth {
  private:
   // Overlap raises the rounds of a disk to at most 2,000 a second, which leaves a cloud volume enough for checkpoints.
   static constexpr uint64_t kGapNs = 500'000;
+  // A depth that has proved slow is not tried again for this long at first.
+  static constexpr uint64_t kFirstPauseNs = 1'000'000'000;
 
   static constexpr size_t kSamples = 7;
 
@@ -43,7 +43,7 @@ class RoundDepth {
   uint32_t slow_ = 0;
   bool raised_ = false;  // The present depth has not been judged yet.
   uint64_t raise_after_ns_ = 0;
-  uint64_t pause_ns_ = kTickNs;
+  uint64_t pause_ns_ = kFirstPauseNs;
 };
 
 }  // namespace pelton::storage

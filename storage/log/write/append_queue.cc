@@ -6,7 +6,6 @@
 
 #include "reactor/base/duration.h"
 #include "storage/file/directory_work.h"
-#include "storage/file/disk_times.h"
 #include "storage/file/lookup_files.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/append_jobs.h"
@@ -20,6 +19,8 @@ namespace pelton::storage {
 namespace {
 
 constexpr size_t kSpareWrites = 64;  // kept for the next turns
+// A tail whose write has lacked space is written again after this time.
+constexpr uint64_t kTailRetryNs = 1'000'000'000;
 
 // Opens the active segment if that is possible without the disk, and returns whether its last page is in memory too.
 bool end_is_in_memory(Log::Parts& log) {
@@ -235,7 +236,7 @@ void AppendQueue::write_first(DirtyLogs& logs) {
   if (writable && !has_job && has_files_to_save(log)) {
     start_save_job(log);
   } else if (log.tail.stuck && !log.state.failed()) {
-    loop_.timers().start(log.sync.flush_timer(), loop_.now_ns() + kTickNs);
+    loop_.timers().start(log.sync.flush_timer(), loop_.now_ns() + kTailRetryNs);
   }
   notify(log);
 }

@@ -4,7 +4,6 @@
 #include <climits>
 #include <utility>
 
-#include "storage/file/disk_times.h"
 #include "storage/file/drain.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/append_queue.h"
@@ -18,6 +17,12 @@ namespace {
 // minimum interval, so that sampling takes less than 1% of the time and affects less than 1% of the writes.
 constexpr uint64_t kSampleBytes = uint64_t{8} << 20;
 constexpr uint64_t kMinWriteWeight = kSampleBytes / 256;
+// The kernel's counters are read at most this often.
+constexpr uint64_t kMinSampleIntervalNs = 20'000'000;
+// During a congestion, writes read them this often, whatever their size.
+constexpr uint64_t kCongestedSampleIntervalNs = 100'000'000;
+// A disk counts as congested for this long after each sign of it.
+constexpr uint64_t kCongestedNs = 1'000'000'000;
 
 // A write that takes longer than this, plus its copying time, has slept in the kernel and was not merely preempted.
 constexpr uint64_t kSlowWriteNs = 10'000'000;
@@ -94,7 +99,8 @@ bool AppendWorkers::must_defer(const DirectorySync& disk, uint64_t bytes) {
   const uint64_t age_ns = now_ns - sampled_ns_;
   // The first write after a congested period samples too, because the congestion may have outlasted a pause.
   const bool was_congested = sampled_ns_ < any_congested_until_ns_;
-  if ((bytes_to_next_sample_ == 0 && age_ns >= kMomentNs) || (was_congested && age_ns >= kPauseNs)) {
+  if ((bytes_to_next_sample_ == 0 && age_ns >= kMinSampleIntervalNs) ||
+      (was_congested && age_ns >= kCongestedSampleIntervalNs)) {
     sampled_ns_ = now_ns;
     bytes_to_next_sample_ = kSampleBytes;
     if (loop_.io().writeback_pressure()) expect_congestion();
@@ -108,7 +114,7 @@ void AppendWorkers::note_direct_write(DirectorySync& disk, uint64_t bytes, uint6
 
 // The loop's time is that of the start of the iteration, which a blocked write leaves far behind.
 void AppendWorkers::expect_congestion(DirectorySync& disk) {
-  any_congested_until_ns_ = loop_.io().now_ns() + kTickNs;
+  any_congested_until_ns_ = loop_.io().now_ns() + kCongestedNs;
   disk.congested_until_ns = std::max(disk.congested_until_ns, any_congested_until_ns_);
 }
 
@@ -119,7 +125,7 @@ bool AppendWorkers::congested(const DirectorySync& disk) const {
 }
 
 void AppendWorkers::expect_congestion() {
-  all_congested_until_ns_ = any_congested_until_ns_ = loop_.io().now_ns() + kTickNs;
+  all_congested_until_ns_ = any_congested_until_ns_ = loop_.io().now_ns() + kCongestedNs;
 }
 
 void AppendWorkers::add(PendingAppends& pending) {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "storage/file/disk_times.h"
 #include "storage/journal/shared_journal.h"
 
 namespace pelton::storage {
@@ -22,6 +21,8 @@ constexpr size_t kMaxGroupedSyncs = 4;
 // These bound the deadline.
 constexpr uint64_t kMinCheckpointNs = 2'000'000'000;
 constexpr uint64_t kMaxCheckpointNs = 20'000'000'000;
+// A slower sync counts as this long in the mean.
+constexpr uint64_t kMaxMeasuredSyncNs = 20'000'000;
 
 }  // namespace
 
@@ -95,7 +96,7 @@ void CheckpointPace::on_sync_ended(uint64_t now_ns) {
   const uint64_t took_ns = now_ns - *std::exchange(sync_began_ns_, std::nullopt);
   disk().note_busy(DiskWork::kCheckpoint, took_ns);
   // One slow sync moves the mean only a little.
-  const uint64_t sample_ns = std::min(took_ns, kMomentNs);
+  const uint64_t sample_ns = std::min(took_ns, kMaxMeasuredSyncNs);
   mean_sync_ns_ = mean_sync_ns_ == 0 ? sample_ns : ((7 * mean_sync_ns_) + std::min(sample_ns, 4 * mean_sync_ns_)) / 8;
   has_measured_ = true;
 }

@@ -2,10 +2,15 @@
 
 #include <utility>
 
-#include "storage/file/disk_times.h"
 #include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
+namespace {
+
+// A truncation waits at most this long for others that could share its sync.
+constexpr uint64_t kMaxBarrierWaitNs = 100'000'000;
+
+}  // namespace
 
 CutBarrier::CutBarrier(Loop& loop, DirectoryWork& jobs, LogHome& home, DirectorySync& within)
     : loop_(loop), jobs_(jobs), home_(home), within_(within), queue_name_(within.path + "/.truncations") {}
@@ -16,7 +21,7 @@ CutBarrier::~CutBarrier() {
 }
 
 void CutBarrier::wait(Member& member, std::vector<SyncPath> paths, bool lowered_claims) {
-  if (waiting_.empty()) loop_.timers().start(timer_, loop_.now_ns() + kPauseNs);
+  if (waiting_.empty()) loop_.timers().start(timer_, loop_.now_ns() + kMaxBarrierWaitNs);
   member.index_ = next_.lists.size();
   member.lowered_claims_ = lowered_claims;
   waiting_.push_back(member);

@@ -6,7 +6,6 @@
 #include <string_view>
 #include <utility>
 
-#include "storage/file/disk_times.h"
 #include "storage/file/write_budget.h"
 #include "storage/format/log_dir_names.h"
 #include "storage/journal/shared_journal.h"
@@ -21,6 +20,22 @@ namespace {
 static_assert(Journal::kMaxBacklogBytes + kJournalBlock <= kMaxJournalEntryBytes);
 constexpr size_t kReadBackCost = 4;
 constexpr double kMaxUrgencyForTails = 0.5;
+// A log whose backlog was too large for the journal keeps the lower limit for this long.
+constexpr uint64_t kBusyLogNs = 10'000'000'000;
+// A round waits at most this long for the rest of a request's batches.
+constexpr uint64_t kMaxCommitGatherNs = 50'000'000;
+// Logs that wait for room look this often, because no message announces it.
+constexpr uint64_t kRoomPollNs = 1'000'000;
+// A journal without a round for this long counts as idle.
+constexpr uint64_t kJournalTickNs = 1'000'000'000;
+// A checkpoint begins when the oldest live entry has this age.
+constexpr uint64_t kMaxEntryAgeNs = 30'000'000'000;
+// An idle journal looks this often for released rounds to erase.
+constexpr uint64_t kErasurePollNs = 10'000'000'000;
+// A disk counts as quiet this long after a client's last sync.
+constexpr uint64_t kQuietDiskNs = 1'000'000'000;
+// A paced checkpoint looks this often whether it has become urgent.
+constexpr uint64_t kCheckpointPollNs = 20'000'000;
 
 std::string_view directory_name_of(const Log::Parts& log) {
   return std::string_view(*log.directory).substr(log.sync.directory()->path.size() + 1);
@@ -99,7 +114,7 @@ bool Journal::may_take(Log::Parts& log, uint64_t bytes, uint64_t queued_bytes) {
   const uint64_t limit = is_busy ? bulk_bytes(pace_.disk()) : kMaxBacklogBytes;
   const uint64_t backlog = log.segments.bytes_between(log.sync.durable_end(), written);
   if (backlog + queued_bytes <= limit && !state.writes_bulk) return true;
-  state.busy_until_ns = loop_.now_ns() + kMemoryNs;
+  state.busy_until_ns = loop_.now_ns() + kBusyLogNs;
   return false;
 }
 
@@ -136,7 +151,7 @@ uint8_t* Journal::begin_entry(const Log::Parts& log, uint64_t bytes) {
   return encode_journal_entry_header(target, static_cast<uint32_t>(bytes), lane_.begin_entry());
 }
 
-void Journal::start_tick() { loop_.timers().start(tick_, loop_.now_ns() + kTickNs); }
+void Journal::start_tick() { loop_.timers().start(tick_, loop_.now_ns() + kJournalTickNs); }
 
 void Journal::report_logs() { shared_->change_logs(std::exchange(reported_logs_, members_.size()), members_.size()); }
 
@@ -185,7 +200,7 @@ void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t byte
   const bool may_block_rest = pace_.disk().write_budget().is_saturated();
   if (log.offsets.written_end().offset > log.sync.journal().gathered_until || may_block_rest) return flush();
   shared_->begin_gathering(lane_);
-  if (!gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + (kPauseNs / 2));
+  if (!gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + kMaxCommitGatherNs);
 }
 
 bool Journal::catch_up(Log::Parts& log) {
@@ -237,7 +252,7 @@ void Journal::serve_waiting() {
     directory_.queue.want(log, log.sync.journal().goal);
     starts_syncs_ = true;
   }
-  if (!waiting_.empty()) loop_.timers().start(room_due_, loop_.now_ns() + kPollNs);
+  if (!waiting_.empty()) loop_.timers().start(room_due_, loop_.now_ns() + kRoomPollNs);
 }
 
 bool Journal::read_back(Log::Parts& log, uint64_t bytes) {
@@ -353,7 +368,7 @@ void Journal::confirm_entries(uint64_t durable) {
     loop_.timers().cancel(gather_limit_);
   } else {
     directory_.watch->track(DiskQueue::kSyncs, oldest_entry_, loop_.now_ns());
-    if (gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + (kPauseNs / 2));
+    if (gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + kMaxCommitGatherNs);
   }
   directory_.queue.report_durable();
 }
@@ -509,7 +524,7 @@ void Journal::continue_checkpoint() {
 }
 
 bool Journal::is_quiet() const {
-  return life_ != Life::kOpen || loop_.now_ns() >= pace_.disk().last_client_sync_ns() + kTickNs;
+  return life_ != Life::kOpen || loop_.now_ns() >= pace_.disk().last_client_sync_ns() + kQuietDiskNs;
 }
 
 // Returns whether the member has done its part of the phase up to the cut, or cannot do it.
@@ -545,7 +560,7 @@ bool Journal::start_member_syncs() {
     if (is_settled(next_member_)) continue;
     const bool waits = paced && !(writes && quiet);
     if (const uint64_t due_ns = waits ? pace_.next_sync_ns(now_ns, !syncing_.empty()) : now_ns; due_ns > now_ns) {
-      loop_.timers().start(sync_due_, std::min(due_ns, now_ns + kMomentNs));
+      loop_.timers().start(sync_due_, std::min(due_ns, now_ns + kCheckpointPollNs));
       break;
     }
     const bool offers = quiet && !writes && next_member_ >= offered_until_ && (!paced || pace_.needs_shared_sync());
@@ -622,13 +637,13 @@ void Journal::on_tick() {
   for (const Member& member : writes_tails ? members_ : std::span<Member>()) {
     if (member.log != nullptr) want_in_file(*member.log, INT64_MAX);
   }
-  if (phase_ == Phase::kNone && (quiet || loop_.now_ns() - cut_ns_ >= kEntryAgeNs)) want_checkpoint();
+  if (phase_ == Phase::kNone && (quiet || loop_.now_ns() - cut_ns_ >= kMaxEntryAgeNs)) want_checkpoint();
   start_tick();
 }
 
 void Journal::trim() {
   request(JournalLane::kTrim);
-  if (shared_->has_stale_rounds()) loop_.timers().start(erasure_due_, loop_.now_ns() + kMemoryNs);
+  if (shared_->has_stale_rounds()) loop_.timers().start(erasure_due_, loop_.now_ns() + kErasurePollNs);
 }
 
 }  // namespace pelton::storage

@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "storage/file/directory_work.h"
-#include "storage/file/disk_times.h"
 #include "storage/file/lookup_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/core/log_parts.h"
@@ -45,6 +44,8 @@ namespace {
 
 // Each queued roll holds a producer snapshot. Above this total, a batch that needs another roll is rejected.
 constexpr uint64_t kMaxRollMemory = uint64_t{16} << 20;
+// A log whose write has lacked space or descriptors tries again after this time.
+constexpr uint64_t kSuspendedNs = 1'000'000'000;
 
 }  // namespace
 
@@ -82,7 +83,7 @@ void Log::Parts::suspend_or_fail(SysError error) {
 }
 
 void Log::Parts::suspend(SysError error) {
-  state.suspend(error, storage.loop.now_ns() + kTickNs);
+  state.suspend(error, storage.loop.now_ns() + kSuspendedNs);
   storage.appends->mark_dirty(*this);
 }
 

@@ -1,6 +1,5 @@
 #include "storage/log/write/log_creation.h"
 
-#include "storage/file/disk_times.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/append_queue.h"
 
@@ -10,6 +9,9 @@ namespace {
 // Who has asked for the logs is answered first.
 constexpr uint64_t kFirstDelayNs = 50'000'000;
 constexpr int kMadeAtATime = 4;
+// The next logs are created after this time.
+constexpr uint64_t kCreationIntervalNs = 1'000'000;
+constexpr uint64_t kCreationRetryNs = 1'000'000'000;
 
 }  // namespace
 
@@ -33,7 +35,7 @@ void LogCreation::retry_later(Log::Parts& log) {
   Queue& queue = queue_of(log);
   log.ListHook<UnmadeTag>::unlink();
   queue.unmade.push_back(log);
-  loop_.timers().start(queue.next, loop_.now_ns() + kTickNs);
+  loop_.timers().start(queue.next, loop_.now_ns() + kCreationRetryNs);
 }
 
 // A round starts only when the one before it has ended, so a slow disk does not collect jobs.
@@ -47,7 +49,7 @@ void LogCreation::Queue::make_some() {
     started.push_back(log);
     log.storage.appends->create_files(log);
   }
-  if (!unmade.empty()) loop.timers().start(next, loop.now_ns() + kPollNs);
+  if (!unmade.empty()) loop.timers().start(next, loop.now_ns() + kCreationIntervalNs);
 }
 
 }  // namespace pelton::storage

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "reactor/base/log.h"
-#include "storage/file/disk_times.h"
 #include "storage/file/unsynced_files.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/write/sync_queue.h"
@@ -14,6 +13,8 @@ namespace pelton::storage {
 namespace {
 
 constexpr int kRenames = 24 * 360;  // a day of them
+// A rename that has failed is tried again after this time.
+constexpr uint64_t kRenamePauseNs = 10'000'000'000;
 
 std::string_view topic_of(std::string_view partition_path) {
   const std::string_view name = partition_path.substr(partition_path.rfind('/') + 1);
@@ -155,7 +156,7 @@ void LogDeletion::on_rename_due() {
 }
 
 void LogDeletion::start_rename_timer() {
-  loop_.timers().start(rename_timer_, loop_.now_ns() + kMemoryNs);
+  loop_.timers().start(rename_timer_, loop_.now_ns() + kRenamePauseNs);
 }
 
 UnlinkQueue& LogDeletion::queue_of(const std::string& log_directory) {

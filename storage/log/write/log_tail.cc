@@ -4,7 +4,6 @@
 #include <cerrno>
 #include <utility>
 
-#include "storage/file/disk_times.h"
 #include "storage/file/open_file.h"
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/catch_up.h"
@@ -16,11 +15,13 @@ namespace {
 // A round waits behind the write of a whole tail. Each tail draws its size around this one, so logs with equal rates do
 // not all reach it together. At 4 times that, the batches wait for the write in flight.
 constexpr uint32_t kTailBytes = uint32_t{128} << 10;
+// A log that could not use its tail writes directly for this long.
+constexpr uint64_t kTailPauseNs = 1'000'000'000;
 
 Segment& segment_of_tail(const Log::Parts& log) { return log.segments.holding(log.offsets.file_end().segment_base); }
 
 // The batch after a tail waits for a file thread, so a log does not alternate between the two ways.
-void pause_tail(Log::Parts& log) { log.tail.paused_until_ns = log.storage.loop.now_ns() + kTickNs; }
+void pause_tail(Log::Parts& log) { log.tail.paused_until_ns = log.storage.loop.now_ns() + kTailPauseNs; }
 
 bool may_join(Log::Parts& log, uint64_t bytes) {
   if (log.tail.stuck || log.tail.goal > log.offsets.written_end().offset || !log.access.may(Activity::kTail)) {

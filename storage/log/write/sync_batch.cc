@@ -4,7 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "storage/file/disk_times.h"
 #include "storage/file/write_budget.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/append_queue.h"
@@ -15,6 +14,10 @@ namespace {
 
 // A new log has a segment, partition.metadata, the leader epochs and its directory.
 constexpr size_t kPathsOfNewLog = 4;
+// New logs wait this long for more that could share their sync.
+constexpr uint64_t kMaxSyncGatherNs = 20'000'000;
+// After a shared sync has returned logs, none starts for this long.
+constexpr uint64_t kBatchPauseNs = 100'000'000;
 
 }  // namespace
 
@@ -45,7 +48,8 @@ bool SyncBatch::gather() {
   if (!gathers(newest) || !gathers(within_.wanted.front())) return false;
   if (running()) return true;
   if (!within_.shared->may_replace(newest.storage.appends->pending_logs() * kPathsOfNewLog) && !gathered_) return false;
-  if (!std::exchange(gathered_, true)) queue_.loop_.timers().start(gather_timer_, queue_.loop_.now_ns() + kMomentNs);
+  if (!std::exchange(gathered_, true))
+    queue_.loop_.timers().start(gather_timer_, queue_.loop_.now_ns() + kMaxSyncGatherNs);
   return gather_timer_.active() && newest.storage.appends->pending_logs() > 0;
 }
 
@@ -111,7 +115,7 @@ void SyncBatch::requeue_unsynced() {
     queue_.withdraw(plan);
     plan.log->sync.detach_plan();
     returned.push_back(*std::exchange(plan.log, nullptr));
-    paused_until_ns_ = queue_.loop_.now_ns() + kPauseNs;
+    paused_until_ns_ = queue_.loop_.now_ns() + kBatchPauseNs;
   }
   within_.wanted.splice(within_.wanted.begin(), returned);
   unsynced_.clear();

@@ -4,7 +4,6 @@
 #include <tuple>
 #include <utility>
 
-#include "storage/file/disk_times.h"
 #include "storage/file/drain.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/write_budget.h"
@@ -27,6 +26,10 @@ namespace {
 constexpr size_t kMinRunning = 4;
 constexpr size_t kMaxRunning = 12;
 constexpr uint64_t kLongSyncBytes = uint64_t{32} << 20;
+// Two awaited writes within this time make a disk paced.
+constexpr uint64_t kSteadyWritesNs = 1'000'000'000;
+// A sync that cannot start yet is tried again after this time.
+constexpr uint64_t kPostponeNs = 100'000'000;
 
 // The first segment with bytes that are not synced. A synced end at the end of a closed segment is the
 // beginning of the next.
@@ -190,7 +193,7 @@ void SyncQueue::pace_writes(Log::Parts& log) {
   const uint64_t now_ns = loop_.now_ns();
   if (log.config.synced() && !is_catching_up(log) && !log.directory->ends_with("/__cluster_metadata-0")) {
     const uint64_t before_ns = std::exchange(log.sync.directory()->awaited_write_ns, now_ns);
-    const bool steady = before_ns != 0 && before_ns != now_ns && now_ns - before_ns < kTickNs;
+    const bool steady = before_ns != 0 && before_ns != now_ns && now_ns - before_ns < kSteadyWritesNs;
     if (steady) log.home->scheduler->note_waiting_clients(now_ns);
   }
   if (Writeback* writeback = Writeback::of(log)) writeback->note_written(log);
@@ -283,7 +286,7 @@ void SyncQueue::start() {
     bool has_log = has_small || !within.bulk.empty();
     if (has_log && must_wait(within)) {
       has_log = false;
-      if (!retry_.active()) loop_.timers().start(retry_, loop_.now_ns() + kPauseNs);
+      if (!retry_.active()) loop_.timers().start(retry_, loop_.now_ns() + kPostponeNs);
     }
     if (within.file_syncs < limit && (has_log || !within.waiters.empty())) {
       start_next(within, has_small);
@@ -498,7 +501,7 @@ void SyncQueue::postpone(FileSync& sync) {
   }
   postponed_waiters_.splice(postponed_waiters_.end(), sync.waiter);
   release_slot(sync);
-  if (!retry_.active()) loop_.timers().start(retry_, loop_.now_ns() + kPauseNs);
+  if (!retry_.active()) loop_.timers().start(retry_, loop_.now_ns() + kPostponeNs);
 }
 
 void SyncQueue::on_retry_due() {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "storage/file/disk_times.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/catch_up.h"
 #include "storage/log/write/sync_queue.h"
@@ -14,6 +13,8 @@ namespace {
 // The disk idles while the shard starts the next task, so one task covers at least 1 MiB.
 constexpr uint64_t kStepsPerWritebackTask = 8;
 constexpr uint64_t kCancelled = UINT64_MAX;
+// A task starts no further step after this time.
+constexpr uint64_t kMaxWritebackTaskNs = 20'000'000;
 
 // On any disk, a synced copy makes room in the write budget more cheaply by writeback than by syncs.
 bool is_written_back(const Log::Parts& log, DiskWork kind, bool is_roll) {
@@ -186,7 +187,7 @@ int32_t Writeback::work(FileSystem& files) {
     uint64_t between_steps = 0;
     return step_began_ns_.compare_exchange_strong(between_steps, std::max<uint64_t>(disk.now_ns(), 1));
   };
-  const uint64_t until_ns = disk.now_ns() + kMomentNs;
+  const uint64_t until_ns = disk.now_ns() + kMaxWritebackTaskNs;
   while (written_bytes_ < range_.length && job_.takes_steps() && disk.now_ns() < until_ns) {
     const FileRange rest{range_.file, range_.position + written_bytes_, range_.length - written_bytes_};
     const Result<uint64_t> wrote = job_.write_back_step(files, rest, confirm);
