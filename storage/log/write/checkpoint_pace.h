@@ -1,6 +1,6 @@
 // CheckpointPace decides when a journal checkpoint starts its next sync (docs/design/disk-scheduler.md).
 //
-// The Journal of one shard owns it.
+// The JournalCheckpoint of one shard owns it.
 #pragma once
 
 #include <cstddef>

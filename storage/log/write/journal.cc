@@ -11,7 +11,6 @@
 #include "storage/journal/shared_journal.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/log_tail.h"
-#include "storage/log/write/sync_batch.h"
 #include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
@@ -19,7 +18,6 @@ namespace {
 
 static_assert(Journal::kMaxBacklogBytes + kJournalBlock <= kMaxJournalEntryBytes);
 constexpr size_t kReadBackCost = 4;
-constexpr double kMaxUrgencyForTails = 0.5;
 // A log whose backlog was too large for the journal keeps the lower limit for this long.
 constexpr uint64_t kBusyLogNs = 10'000'000'000;
 // A round waits at most this long for the rest of a request's batches.
@@ -32,10 +30,6 @@ constexpr uint64_t kJournalTickNs = 1'000'000'000;
 constexpr uint64_t kMaxEntryAgeNs = 30'000'000'000;
 // An idle journal looks this often for released rounds to erase.
 constexpr uint64_t kErasurePollNs = 10'000'000'000;
-// A disk counts as quiet this long after a client's last sync.
-constexpr uint64_t kQuietDiskNs = 1'000'000'000;
-// A paced checkpoint looks this often whether it has become urgent.
-constexpr uint64_t kCheckpointPollNs = 20'000'000;
 
 std::string_view directory_name_of(const Log::Parts& log) {
   return std::string_view(*log.directory).substr(log.sync.directory()->path.size() + 1);
@@ -74,7 +68,7 @@ Journal::Journal(Loop& loop, UnsyncedFiles& unsynced, DirectorySync& directory, 
       tail_budget_(tail_budget),
       shared_(std::move(shared)),
       lane_(shared_->attach({this, &loop, &unsynced, shard})),
-      pace_(std::move(disk)) {}
+      checkpoint_(loop, directory, *shared_, members_, std::move(disk), [this] { note_progress(); }) {}
 
 Journal::~Journal() {
   loop_.timers().cancel(tick_);
@@ -86,7 +80,7 @@ bool Journal::busy() const { return shared_->busy(lane_); }
 bool Journal::idle() const {
   if (life_ == Life::kDraining || life_ == Life::kClosing) return false;
   return !shared_->is_writer(lane_) && requests_ == 0 && entries_.empty() && waiting_.empty() && lane_.queued() == 0 &&
-         phase_ == Phase::kNone && !checkpoint_wanted_;
+         !checkpoint_.in_progress() && !checkpoint_wanted_;
 }
 
 uint64_t Journal::bulk_bytes(const DiskScheduler& disk) {
@@ -110,8 +104,8 @@ bool Journal::may_take(Log::Parts& log, uint64_t bytes, uint64_t queued_bytes) {
   if (!in_active && covered.offset != written.segment_base) return false;
   if ((in_active ? covered.position : 0) + bytes != written.position) return false;
   // A backlog that keeps returning shows that the disk lacks the bandwidth to write this log twice.
-  const bool is_busy = loop_.now_ns() < state.busy_until_ns || pace_.disk().write_budget().is_saturated();
-  const uint64_t limit = is_busy ? bulk_bytes(pace_.disk()) : kMaxBacklogBytes;
+  const bool is_busy = loop_.now_ns() < state.busy_until_ns || checkpoint_.disk().write_budget().is_saturated();
+  const uint64_t limit = is_busy ? bulk_bytes(checkpoint_.disk()) : kMaxBacklogBytes;
   const uint64_t backlog = log.segments.bytes_between(log.sync.durable_end(), written);
   if (backlog + queued_bytes <= limit && !state.writes_bulk) return true;
   state.busy_until_ns = loop_.now_ns() + kBusyLogNs;
@@ -170,13 +164,13 @@ void Journal::end_entry(Log::Parts& log, uint64_t bytes) {
   member.lane_end = lane_.publish(entry_size(log, bytes));
   log.sync.journal().staged = log.offsets.written_end();
   if (entries_.empty()) directory_.watch->track(DiskQueue::kSyncs, oldest_entry_, loop_.io().now_ns());
-  in_flight_.begin(pace_.disk());
+  in_flight_.begin(checkpoint_.disk());
   entries_.push_back({&log, start_offset, log.offsets.written_end(), member.lane_end, bulk_before});
 }
 
 // Bulk entries take at most half of the time that may be in flight.
 bool Journal::is_lane_long() const {
-  const WriteBudget& budget = pace_.disk().write_budget();
+  const WriteBudget& budget = checkpoint_.disk().write_budget();
   return !entries_.empty() &&
          2 * budget.time_for(bulk_end_ - entries_.front().bulk_before) >= budget.in_flight_limit_ns();
 }
@@ -197,7 +191,7 @@ void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t byte
   for (const iovec& piece : batches) at = static_cast<uint8_t*>(mempcpy(at, piece.iov_base, piece.iov_len));
   end_entry(log, bytes);
   // The rest of the request may have to wait until this entry has made room in the disk's budget.
-  const bool may_block_rest = pace_.disk().write_budget().is_saturated();
+  const bool may_block_rest = checkpoint_.disk().write_budget().is_saturated();
   if (log.offsets.written_end().offset > log.sync.journal().gathered_until || may_block_rest) return flush();
   shared_->begin_gathering(lane_);
   if (!gather_limit_.active()) loop_.timers().start(gather_limit_, loop_.now_ns() + kMaxCommitGatherNs);
@@ -317,7 +311,7 @@ void Journal::run() {
   on_lane_changed();
   serve_waiting();
   if (std::exchange(starts_syncs_, false)) directory_.queue.start();
-  continue_checkpoint();
+  if (checkpoint_.advance(/*closes=*/life_ != Life::kOpen)) report_synced();
   if (life_ == Life::kDraining && entries_.empty() && waiting_.empty()) {
     life_ = Life::kClosing;
     request(JournalLane::kClose);
@@ -353,7 +347,7 @@ void Journal::on_lane_changed() {
 void Journal::confirm_entries(uint64_t durable) {
   confirmed_ = std::max(confirmed_, durable);
   if (entries_.empty() || entries_.front().lane_end > durable) return;
-  pace_.disk().note_client_sync(time_between(oldest_entry_.started_ns(), loop_.now_ns()), loop_.now_ns());
+  checkpoint_.disk().note_client_sync(time_between(oldest_entry_.started_ns(), loop_.now_ns()), loop_.now_ns());
   oldest_entry_.end(loop_.now_ns());
   const auto first_open = std::ranges::upper_bound(entries_, durable, {}, &Entry::lane_end);
   for (const Entry& entry : std::span(entries_.begin(), first_open)) {
@@ -421,7 +415,7 @@ bool Journal::may_change_below(Log::Parts& log, int64_t end_offset) {
   if (member.release_end > 0 && member.release_offset >= end_offset) return release_forgotten();
   const Room room = publish_release(member, log, log.sync.end().offset);
   if (room == Room::kNow || room == Room::kAfterRound) return false;
-  if (phase_ == Phase::kNone || is_below(member.after_cut.offset)) want_checkpoint();
+  if (!checkpoint_.in_progress() || is_below(member.after_cut.offset)) want_checkpoint();
   // Unlike retention and compaction, a truncation and the switch of a move hold up the log's appends.
   if (log.access.delays_appends()) hurry();
   return false;
@@ -449,14 +443,13 @@ void Journal::hurry() {
 }
 
 bool Journal::release_forgotten() {
-  if (has_forgotten_ && phase_ == Phase::kNone) want_checkpoint();
+  if (has_forgotten_ && !checkpoint_.in_progress()) want_checkpoint();
   if (has_forgotten_) hurry();
   return !has_forgotten_ && forgotten_end_ <= confirmed_;
 }
 
 void Journal::note_progress() {
-  const bool waits = phase_ == Phase::kWriting || phase_ == Phase::kSyncing;
-  if (waits && !running_ && !abandoned_) loop_.at_turn_end(run_);
+  if (checkpoint_.waits_for_logs() && !running_ && !abandoned_) loop_.at_turn_end(run_);
 }
 
 void Journal::close() {
@@ -479,18 +472,18 @@ void Journal::want_checkpoint() {
 
 // The shard may have published entries between the cut and this call. They stay live.
 void Journal::begin_checkpoint() {
-  checkpoint_ = {.logs = members_.size(),
-                 .logs_on_disk = shared_->logs_on_disk(),
-                 .interval_ns = loop_.now_ns() - std::exchange(cut_ns_, loop_.now_ns()),
-                 .spreads = !std::exchange(checkpoint_wanted_, false)};
+  CheckpointPace::Checkpoint work{.logs = members_.size(),
+                                  .logs_on_disk = shared_->logs_on_disk(),
+                                  .interval_ns = loop_.now_ns() - std::exchange(cut_ns_, loop_.now_ns()),
+                                  .spreads = !std::exchange(checkpoint_wanted_, false)};
   cut_sequence_ = lane_.cut.sequence;
   for (Member& member : members_) {
     if (member.log == nullptr && member.lane_end > lane_.cut.position) continue;
-    const Start newer = std::exchange(member.after_cut, {});
+    const Member::Start newer = std::exchange(member.after_cut, {});
     if (member.before_cut.offset < 0) member.before_cut = newer;
     if (member.log == nullptr) continue;
     member.cut_offset = member.log->sync.journal().staged.offset;
-    checkpoint_.bytes += member.log->segments.bytes_between(member.log->sync.end(), member.log->sync.journal().staged);
+    work.bytes += member.log->segments.bytes_between(member.log->sync.end(), member.log->sync.journal().staged);
   }
   for (const Entry& entry : entries_) {
     if (entry.log == nullptr || entry.lane_end <= lane_.cut.position) continue;
@@ -500,85 +493,10 @@ void Journal::begin_checkpoint() {
     member.cut_offset = entry.start_offset;
   }
   schedule_run();
-  cut_members_ = members_.size();
-  begin_phase(Phase::kWriting);
-}
-
-void Journal::begin_phase(Phase phase) {
-  phase_ = phase;
-  next_member_ = offered_until_ = 0;
-  syncing_.clear();
-  pace_.begin(checkpoint_, /*writes_tails=*/phase == Phase::kWriting, loop_.now_ns());
-}
-
-// All tails are written before the first sync, so one commit of the file system serves them all. Their writeback has no
-// bound but their pace. Without one, each sync therefore writes its own tail.
-void Journal::continue_checkpoint() {
-  if (phase_ == Phase::kWriting) {
-    const bool spreads = shared_->checkpoint_urgency() < kMaxUrgencyForTails && pace_.is_paced(loop_.now_ns());
-    if ((spreads || is_quiet()) && !sync_members()) return;
-    checkpoint_.spreads = checkpoint_.spreads && pace_.started() < checkpoint_.logs / 2 + 1;
-    begin_phase(Phase::kSyncing);
-  }
-  if (phase_ == Phase::kSyncing && sync_members()) report_synced();
-}
-
-bool Journal::is_quiet() const {
-  return life_ != Life::kOpen || loop_.now_ns() >= pace_.disk().last_client_sync_ns() + kQuietDiskNs;
-}
-
-// Returns whether the member has done its part of the phase up to the cut, or cannot do it.
-bool Journal::is_settled(size_t index) const {
-  const Log::Parts* log = members_[index].log;
-  if (log == nullptr || !log->access.may(Activity::kBookkeeping)) return true;
-  const int64_t cut_offset = members_[index].cut_offset;
-  if (log->offsets.file_end().offset < cut_offset && log->has_tail()) return log->tail.stuck;
-  return phase_ == Phase::kWriting || log->sync.end().offset >= cut_offset;
-}
-
-// Returns whether every member is settled.
-bool Journal::sync_members() {
-  const auto settled = [this](size_t index) { return is_settled(index); };
-  do {
-    if (std::erase_if(syncing_, settled) > 0) pace_.on_sync_ended(loop_.now_ns());
-    // start() makes the journals of other directories run, so two waiting journals would keep each other busy.
-    if (start_member_syncs()) directory_.queue.start();
-  } while (std::ranges::any_of(syncing_, settled));
-  return syncing_.empty() && next_member_ == cut_members_;
-}
-
-// Returns whether it has asked for a sync.
-bool Journal::start_member_syncs() {
-  const uint64_t now_ns = loop_.now_ns();
-  const double urgency = life_ == Life::kOpen ? shared_->checkpoint_urgency() : 1;
-  const bool paced = pace_.update(cut_members_ - next_member_ + syncing_.size(), urgency, now_ns);
-  // syncfs passes twice over the files that appends keep dirtying, and fills the disk's queue ahead of the rounds.
-  const bool quiet = is_quiet();
-  const bool writes = phase_ == Phase::kWriting;
-  const size_t already_syncing = syncing_.size();
-  for (; next_member_ < cut_members_ && syncing_.size() < pace_.max_syncs(); ++next_member_) {
-    if (is_settled(next_member_)) continue;
-    const bool waits = paced && !(writes && quiet);
-    if (const uint64_t due_ns = waits ? pace_.next_sync_ns(now_ns, !syncing_.empty()) : now_ns; due_ns > now_ns) {
-      loop_.timers().start(sync_due_, std::min(due_ns, now_ns + kCheckpointPollNs));
-      break;
-    }
-    const bool offers = quiet && !writes && next_member_ >= offered_until_ && (!paced || pace_.needs_shared_sync());
-    if (offers) offered_until_ = std::min(cut_members_, next_member_ + SyncBatch::kMaxLogs);
-    for (size_t index = next_member_; offers && index < offered_until_; ++index) {
-      if (!is_settled(index)) directory_.batch->offer(*members_[index].log);
-    }
-    pace_.on_sync_started(now_ns, /*measured=*/paced && !offers && !writes && syncing_.empty());
-    const Member& member = members_[next_member_];
-    writes ? want_in_file(*member.log, member.cut_offset, /*awaited=*/quiet)
-           : directory_.queue.want(*member.log, member.cut_offset);
-    syncing_.push_back(next_member_);
-  }
-  return syncing_.size() > already_syncing;
+  checkpoint_.begin(work);
 }
 
 void Journal::report_synced() {
-  pace_.update(0, 0, loop_.now_ns());
   lane_.kept.clear();
   for (Member& member : members_) {
     const Log::Parts* log = member.log;
@@ -587,12 +505,11 @@ void Journal::report_synced() {
     lane_.kept.push_back({journal_key(log->topic_id, directory_name_of(*log)), member.before_cut.sequence});
   }
   if (directory_.marks) directory_.marks->flush_in_background(loop_.io());
-  phase_ = Phase::kReleasing;
   request(JournalLane::kSynced);
 }
 
 void Journal::on_release_done(bool released) {
-  phase_ = Phase::kNone;
+  checkpoint_.end();
   if (!released) {
     release_failed_ = true;
     if (!tick_.active()) start_tick();
@@ -633,11 +550,11 @@ void Journal::on_tick() {
     return;
   }
   // The checkpoint in progress leaves out what has come after its cut.
-  const bool writes_tails = (quiet && phase_ != Phase::kNone) || !disk_has_room_for_tails();
+  const bool writes_tails = (quiet && checkpoint_.in_progress()) || !disk_has_room_for_tails();
   for (const Member& member : writes_tails ? members_ : std::span<Member>()) {
     if (member.log != nullptr) want_in_file(*member.log, INT64_MAX);
   }
-  if (phase_ == Phase::kNone && (quiet || loop_.now_ns() - cut_ns_ >= kMaxEntryAgeNs)) want_checkpoint();
+  if (!checkpoint_.in_progress() && (quiet || loop_.now_ns() - cut_ns_ >= kMaxEntryAgeNs)) want_checkpoint();
   start_tick();
 }
 

@@ -1,8 +1,8 @@
 // One shard's part of the commit journal in one log directory (docs/design/journal.md).
 //
 // Written batches are published as entries to a SharedJournal, where one write makes many of them durable. A checkpoint
-// later writes the tails (log_tail.h), syncs the segments and releases the entries. A log waits in a queue while
-// room for its entry is about to become free. Whatever the journal declines is synced directly by SyncQueue.
+// (journal_checkpoint.h) later writes the tails and syncs the segments, which releases the entries. A log waits in a
+// queue while room for its entry is about to become free. Whatever the journal declines is synced by SyncQueue.
 //
 // Invariants:
 // - An entry starts where the log's previous entry or its synced end is, or else begins the next segment.
@@ -23,7 +23,8 @@
 #include "storage/file/disk_health.h"
 #include "storage/journal/journal_lane.h"
 #include "storage/log/core/log.h"
-#include "storage/log/write/checkpoint_pace.h"
+#include "storage/log/write/journal_checkpoint.h"
+#include "storage/log/write/journal_member.h"
 
 namespace pelton::storage {
 
@@ -79,23 +80,7 @@ class Journal final : JournalClient {
   bool idle() const;
 
  private:
-  // The first of a log's entries in a range of rounds.
-  struct Start {
-    int64_t offset = -1;    // It is -1 if there is none.
-    uint64_t sequence = 0;  // No round before it has a live entry of the log, and no later one a released entry.
-  };
-  struct Member {
-    Log::Parts* log = nullptr;  // It is null after the log has been destroyed.
-    Start before_cut;
-    Start after_cut;
-    int64_t cut_offset = 0;  // The entries before the cut end here.
-    uint64_t lane_end = 0;   // The newest entry ends at this position of the lane.
-    // The newest release ends at this position of the lane, or at 0 if there is none. It covers the entries up to the
-    // offset. A member without a log has no live entry after its release.
-    uint64_t release_end = 0;
-    int64_t release_offset = 0;
-    bool kept = false;  // The release in flight leaves its entries live.
-  };
+  using Member = JournalMember;
   struct Entry {
     Log::Parts* log;  // It is null after the log has been destroyed.
     int64_t start_offset;
@@ -104,7 +89,6 @@ class Journal final : JournalClient {
     uint64_t bulk_before = 0;
   };
   enum class Life { kOpen, kDraining, kClosing, kClosed };
-  enum class Phase { kNone, kWriting, kSyncing, kReleasing };
   enum class Room { kNow, kAfterRound, kAfterRelease, kNone };
 
   bool may_take(Log::Parts& log, uint64_t bytes, uint64_t queued_bytes = 0);
@@ -134,12 +118,6 @@ class Journal final : JournalClient {
   void want_checkpoint();
   void begin_checkpoint();
   void hurry();
-  void begin_phase(Phase phase);
-  void continue_checkpoint();
-  [[nodiscard]] bool is_quiet() const;
-  bool sync_members();
-  bool start_member_syncs();
-  bool is_settled(size_t index) const;
   void report_synced();
   void on_release_done(bool released);
   void on_tick();
@@ -160,17 +138,11 @@ class Journal final : JournalClient {
   IntrusiveList<Log::Parts, JournalTag> waiting_;
   bool room_is_overdue_ = false;  // No log waits for a checkpoint until there is room again.
 
-  Phase phase_ = Phase::kNone;
+  JournalCheckpoint checkpoint_;
   bool checkpoint_wanted_ = false;
-  bool has_forgotten_ = false;   // A member's log has been destroyed without a release.
-  uint64_t forgotten_end_ = 0;   // The releases of the other destroyed logs end at this position of the lane.
-  bool release_failed_ = false;  // No checkpoint starts before the next tick.
-  size_t cut_members_ = 0;       // The checkpoint covers this many members, from the first on.
-  size_t next_member_ = 0;
-  size_t offered_until_ = 0;     // The members before this one have been offered to a shared sync, or are synced.
-  std::vector<size_t> syncing_;  // These members have the write or the sync of the checkpoint in flight.
-  CheckpointPace::Checkpoint checkpoint_;
-  CheckpointPace pace_;
+  bool has_forgotten_ = false;     // A member's log has been destroyed without a release.
+  uint64_t forgotten_end_ = 0;     // The releases of the other destroyed logs end at this position of the lane.
+  bool release_failed_ = false;    // No checkpoint starts before the next tick.
   DiskScheduler::Sync in_flight_;  // It lasts for as long as there are entries.
 
   bool running_ = false;   // run() is on the stack.
@@ -183,7 +155,6 @@ class Journal final : JournalClient {
   uint64_t cut_ns_ = 0;
   TurnEnd run_ = TurnEnd::bind<&Journal::run>(this, kPhaseAnswer);
   Timer gather_limit_ = Timer::bind<&Journal::flush>(this);
-  Timer sync_due_ = Timer::bind<&Journal::note_progress>(this);
   Timer room_due_ = Timer::bind<&Journal::schedule_run>(this);
   Timer erasure_due_ = Timer::bind<&Journal::trim>(this);
   Timer tick_ = Timer::bind<&Journal::on_tick>(this);

@@ -6,6 +6,7 @@ sources = files(
   'checkpoint_pace.cc',
   'cut_barrier.cc',
   'journal.cc',
+  'journal_checkpoint.cc',
   'log_append.cc',
   'log_creation.cc',
   'log_deletion.cc',
