@@ -46,7 +46,7 @@ class Backlog {
       fill(static_cast<int32_t>(index), batches[index], batch_bytes);
     stop();
     EXPECT_TRUE(machine.broker().start());
-    for (ShardId id = 0; id < shards; ++id) {
+    for (ShardId id = 0; id < machine.broker().shard_count(); ++id) {
       machine.until([&] { return !machine.broker().shard(id).partitions->opener().active(); });
     }
     read_bytes();
@@ -107,6 +107,7 @@ class Reader {
 
   void send(std::function<void()> then) {
     std::vector<proto::FetchRequest::FetchPartition> named;
+    named.reserve(offsets.size());
     for (const auto& [index, offset] : offsets)
       named.push_back({.partition = index, .fetch_offset = offset, .partition_max_bytes = limits_.partition});
     proto::FetchRequest::FetchTopic topic{.topic = "t", .partitions = named};
