@@ -296,7 +296,8 @@ def a_gap_lists_its_open_transactions(context):
             for _ in range(count):
                 producer.produce("events", 0, tiered.value(0))
             producer.end(commit)
-    await_that(lambda: len(events.objects(".log")) >= 3, "too few segments are uploaded")
+    # A backup lists only finished copies, and their objects appear earlier.
+    await_that(lambda: events.offset(tiered.LATEST_TIERED) >= 3 * tiered.PER_SEGMENT, "too few segments are uploaded")
     _await_backup(broker)
     broker.stop()
     _lose_disk(broker)
