@@ -7,6 +7,7 @@
 // Paths are absolute or relative to the process. Errors are errno values.
 #pragma once
 
+#include <cerrno>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -110,6 +111,8 @@ class FileSystem {
   virtual Result<uint64_t> size(FileFd fd) = 0;
   // Does nothing to a file that has this size.
   virtual Status truncate(FileFd fd, uint64_t size) = 0;
+  // Extends the file to this size, and allocates its blocks without writing them (fallocate). It blocks.
+  virtual Status allocate(FileFd /*fd*/, uint64_t /*size*/) { return sys_error(EOPNOTSUPP); }
   // Blocking fdatasync, for start-up, shutdown and small metadata files only.
   virtual Status sync(FileFd fd) = 0;
   // Writes the dirty pages of a range and waits for them (sync_file_range). That makes nothing durable. An error is

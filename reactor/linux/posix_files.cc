@@ -227,6 +227,10 @@ Status PosixFiles::truncate(FileFd fd, uint64_t to) {
   return status_of(retrying([&] { return ::ftruncate(fd, static_cast<off_t>(to)); }));
 }
 
+Status PosixFiles::allocate(FileFd fd, uint64_t size) {
+  return status_of(retrying([&] { return ::fallocate(fd, 0, 0, static_cast<off_t>(size)); }));
+}
+
 // EINTR is returned as it is by fdatasync only on exotic file systems; a failed sync is never retried
 // because the kernel may have dropped the dirty pages with the first report.
 Status PosixFiles::sync(FileFd fd) { return status_of(::fdatasync(fd)); }

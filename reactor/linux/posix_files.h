@@ -25,6 +25,7 @@ class PosixFiles final : public FileSystem {
   Status truncate(FileFd fd, uint64_t size) override;
   Status sync(FileFd fd) override;
   Status write_back(FileFd fd, uint64_t position, uint64_t length) override;
+  Status allocate(FileFd fd, uint64_t size) override;
   Status start_write_back(FileFd fd, uint64_t position, uint64_t length) override;
   uint64_t shrink_unlinked(FileFd fd, uint64_t bytes) override;
 

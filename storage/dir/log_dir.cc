@@ -8,6 +8,7 @@
 #include "storage/file/disk_scheduler.h"
 #include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
+#include "storage/file/tail_reserve.h"
 #include "storage/format/checkpoint.h"
 #include "storage/format/log_dir_names.h"
 #include "storage/format/own_files.h"
@@ -74,6 +75,8 @@ Result<std::unique_ptr<LogDir>, LogDirFault> LogDir::open(Io& io, const LogDirOp
   const uint64_t device = io.files().space(directory->path()).value_or(FileSystemSpace{}).device;
   directory->scheduler = std::make_shared<DiskScheduler>(directory->path(), device, io.has_real_time() ? nullptr : &io);
   directory->scheduler->set_flush_file(directory->state_->path(kMetaPropertiesFile));
+  directory->tail_reserve = std::make_shared<TailReserve>(directory->path(), std::string(kReservePrefix) + "tails");
+  directory->tail_reserve->remove(io.files());  // After a crash, the replay of the journals needs that space.
   return directory;
 }
 
@@ -313,6 +316,7 @@ Status LogDir::settle() {
 }
 
 Status LogDir::mark_clean_shutdown(int64_t broker_epoch) {
+  tail_reserve->remove(state_->files);
   std::string text;
   {
     std::lock_guard guard(state_->checkpoints_mutex);

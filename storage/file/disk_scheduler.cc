@@ -8,9 +8,11 @@
 #include <utility>
 
 #include "storage/file/backlog_trend.h"
+#include "storage/file/commit_choice.h"
 #include "storage/file/limit_pace.h"
 #include "storage/file/step_queue.h"
 #include "storage/file/write_budget.h"
+#include "storage/file/writeback_barrier.h"
 
 namespace pelton::storage {
 namespace {
@@ -104,6 +106,7 @@ struct DiskScheduler::Shared {
   std::atomic<uint64_t> next_space_sample_ns{0};
   std::atomic<int> space_level{0};
   std::array<WorkAccount, kDiskWorkNames.size()> accounts;
+  WritebackBarrier writeback_barrier;
 
   std::mutex mutex;  // It guards the queue, the limits, and the changes of the speeds.
   StepQueue queue;
@@ -137,9 +140,12 @@ DiskScheduler::DiskScheduler(std::string directory, uint64_t device, Io* simulat
       device_(device),
       simulated_(simulated),
       shared_(std::make_unique<Shared>()),
-      write_budget_(std::make_unique<WriteBudget>()) {}
+      write_budget_(std::make_unique<WriteBudget>()),
+      commit_choice_(std::make_unique<CommitChoice>(*write_budget_)) {}
 
 DiskScheduler::~DiskScheduler() = default;
+
+WritebackBarrier& DiskScheduler::writeback_barrier() const { return shared_->writeback_barrier; }
 
 void DiskScheduler::set_min_step_bytes(uint64_t bytes) {
   write_budget_->set_min_bound(write_budget_->min_bound() / std::exchange(min_step_bytes_, bytes) * bytes);
@@ -184,8 +190,9 @@ uint64_t DiskScheduler::sync_cost_ns(uint64_t bytes) const {
   return (write_budget_->unloaded_sync_ns() / 4) + write_budget_->time_for(bytes);
 }
 
-bool DiskScheduler::is_occupied(uint64_t now_ns) const {
-  return pacing(now_ns) && shared_->in_flight_ns.load(std::memory_order_relaxed) >= write_budget_->in_flight_limit_ns();
+bool DiskScheduler::is_occupied(uint64_t now_ns, uint64_t limits) const {
+  return pacing(now_ns) &&
+         shared_->in_flight_ns.load(std::memory_order_relaxed) >= limits * write_budget_->in_flight_limit_ns();
 }
 
 uint64_t DiskScheduler::reserve_checkpoint_slot(uint64_t now_ns, uint64_t slot_ns) {

@@ -18,7 +18,9 @@
 
 namespace pelton::storage {
 
+class CommitChoice;
 class WriteBudget;
+class WritebackBarrier;
 struct DiskStep;
 
 class DiskScheduler {
@@ -56,6 +58,8 @@ class DiskScheduler {
   [[nodiscard]] uint64_t device() const { return device_; }
   [[nodiscard]] uint64_t now_ns() const;
   [[nodiscard]] WriteBudget& write_budget() const { return *write_budget_; }
+  [[nodiscard]] CommitChoice& commit_choice() const { return *commit_choice_; }
+  [[nodiscard]] WritebackBarrier& writeback_barrier() const;
   // A simulation lowers the smallest step, so that its small files need several. Call it before the first job.
   void set_min_step_bytes(uint64_t bytes);
   [[nodiscard]] uint64_t min_step_bytes() const { return min_step_bytes_; }
@@ -86,8 +90,9 @@ class DiskScheduler {
   [[nodiscard]] uint64_t typical_sync_ns() const;
   // Returns how much of the disk's time a sync of that many bytes takes.
   [[nodiscard]] uint64_t sync_cost_ns(uint64_t bytes) const;
-  // Returns whether a round would wait too long if more work were started.
-  [[nodiscard]] bool is_occupied(uint64_t now_ns) const;
+  // Returns whether a round would wait too long if more work were started: whether that many times the usual limit is
+  // in flight.
+  [[nodiscard]] bool is_occupied(uint64_t now_ns, uint64_t limits = 1) const;
   // Takes the next `slot_ns` for a checkpoint's sync, so that the shards spread theirs together. Returns their start.
   uint64_t reserve_checkpoint_slot(uint64_t now_ns, uint64_t slot_ns);
   // Adds the time of such a sync to the totals.
@@ -136,6 +141,7 @@ class DiskScheduler {
   std::atomic<bool> stopped_{false};
   const std::unique_ptr<Shared> shared_;
   const std::unique_ptr<WriteBudget> write_budget_;
+  const std::unique_ptr<CommitChoice> commit_choice_;
 };
 
 // One owner's part of the work of one kind that is due on a disk. The scheduler judges the sum of all parts.

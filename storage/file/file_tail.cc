@@ -8,7 +8,7 @@ namespace pelton::storage {
 
 MutableBytes FileTail::part_at(uint64_t position, uint64_t limit) const {
   const MutableBytes rest =
-      MutableBytes(*chunks_[(position - origin_) / kChunkBytes]).subspan((position - origin_) % kChunkBytes);
+      MutableBytes(*chunks_[(position - origin_) / kChunkBytes].bytes).subspan((position - origin_) % kChunkBytes);
   return rest.first(std::min<uint64_t>(rest.size(), limit - position));
 }
 
@@ -16,8 +16,9 @@ void FileTail::append(std::span<const iovec> pieces) {
   for (const iovec& piece : pieces) {
     for (Bytes rest(static_cast<const uint8_t*>(piece.iov_base), piece.iov_len); !rest.empty();) {
       if (end_ == origin_ + (chunks_.size() * kChunkBytes)) {
-        chunks_.push_back(std::make_unique_for_overwrite<Chunk>());
-        budget_->add(kChunkBytes);
+        chunks_.push_back(memory_.blocks->take());
+        memory_.of_process->add(kChunkBytes);
+        memory_.of_directory->add(kChunkBytes);
       }
       const MutableBytes part = part_at(end_, end_ + rest.size());
       std::memcpy(part.data(), rest.data(), part.size());
@@ -27,10 +28,16 @@ void FileTail::append(std::span<const iovec> pieces) {
   }
 }
 
+void FileTail::give_back(size_t count) {
+  for (const TailBlocks::Block& each : std::span(chunks_).first(count)) memory_.blocks->give_back(each);
+  chunks_.erase(chunks_.begin(), chunks_.begin() + static_cast<ptrdiff_t>(count));
+  memory_.of_process->subtract(count * kChunkBytes);
+  memory_.of_directory->subtract(count * kChunkBytes);
+}
+
 void FileTail::drop_before(uint64_t position) {
   const uint64_t count = (position - origin_) / kChunkBytes;
-  chunks_.erase(chunks_.begin(), chunks_.begin() + static_cast<ptrdiff_t>(count));
-  budget_->subtract(count * kChunkBytes);
+  give_back(count);
   origin_ += count * kChunkBytes;
   begin_ = position;
 }

@@ -5,7 +5,6 @@
 
 #include <sys/uio.h>
 
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -15,15 +14,22 @@
 
 #include "reactor/base/bytes.h"
 #include "storage/file/byte_budget.h"
+#include "storage/file/tail_blocks.h"
 
 namespace pelton::storage {
 
 class FileTail {
  public:
+  struct Memory {
+    std::shared_ptr<TailBlocks> blocks;
+    std::shared_ptr<ByteBudget> of_process;  // Both of these count the blocks.
+    std::shared_ptr<ByteBudget> of_directory;
+  };
+
   // The file ends at `position`.
-  FileTail(std::shared_ptr<ByteBudget> budget, uint64_t position)
-      : budget_(std::move(budget)), origin_(position), begin_(position), end_(position) {}
-  ~FileTail() { budget_->subtract(chunks_.size() * kChunkBytes); }
+  FileTail(Memory memory, uint64_t position)
+      : memory_(std::move(memory)), origin_(position), begin_(position), end_(position) {}
+  ~FileTail() { give_back(chunks_.size()); }
   FileTail(const FileTail&) = delete;
   FileTail& operator=(const FileTail&) = delete;
 
@@ -44,15 +50,15 @@ class FileTail {
   [[nodiscard]] std::vector<uint8_t> copy() const;
 
  private:
-  // Many logs have only a few batches here.
-  static constexpr size_t kChunkBytes = 4096;
-  using Chunk = std::array<uint8_t, kChunkBytes>;
+  static constexpr size_t kChunkBytes = TailBlocks::kBytes;
 
+  // Returns the first `count` chunks to their owner.
+  void give_back(size_t count);
   // Returns the bytes from `position` up to `limit`, as far as they are in one chunk.
   [[nodiscard]] MutableBytes part_at(uint64_t position, uint64_t limit) const;
 
-  std::shared_ptr<ByteBudget> budget_;
-  std::vector<std::unique_ptr<Chunk>> chunks_;
+  Memory memory_;
+  std::vector<TailBlocks::Block> chunks_;
   uint64_t origin_;  // The first chunk begins at this position of the file.
   uint64_t begin_;
   uint64_t end_;

@@ -1,6 +1,7 @@
 sources = files(
   'backlog_trend.cc',
   'batch_reader.cc',
+  'commit_choice.cc',
   'directory_work.cc',
   'disk_health.cc',
   'disk_job.cc',
@@ -15,6 +16,9 @@ sources = files(
   'read_traffic.cc',
   'shared_sync.cc',
   'step_queue.cc',
+  'tail_blocks.cc',
+  'tail_reserve.cc',
   'unsynced_files.cc',
   'write_budget.cc',
+  'writeback_barrier.cc',
 )

@@ -16,9 +16,15 @@ namespace {
 constexpr size_t kGrowthStep = size_t{256} << 10;
 // Each of them also commits the inodes of all active logs, so the steps beyond the base size are longer.
 constexpr size_t kLongGrowthStep = size_t{1} << 20;
+// A hole costs the same whatever its size.
+constexpr size_t kHoleGrowthStep = size_t{4} << 20;
 // The file reaches this size in a few bursts, and then stays this far ahead of the live rounds.
 constexpr uint64_t kJournalLead = uint64_t{16} << 20;
 constexpr uint64_t kGrowthFactor = 8;
+// While the mean round has this size, the disk has no time for zeros, and the file grows by holes. The mean follows
+// about this many rounds.
+constexpr uint64_t kLargeRoundBytes = uint64_t{256} << 10;
+constexpr uint64_t kRoundsInMean = 8;
 // A checkpoint is due after 1/4 of this, which a volume writes in about the time of the operations of one sync.
 constexpr uint64_t kCapacityPerLog = uint64_t{1} << 20;
 // A journal takes at most 1/32 of the free space, and it is not worth having if that is less than one step.
@@ -90,10 +96,14 @@ bool JournalRing::busy() const {
          zeros_.in_flight() || resizing();
 }
 
+// After a failed fsync of the directory, a new name in it cannot be known to be durable.
+bool JournalRing::may_create() const {
+  return state_ == State::kAbsent && !stopped_ && loop_->now_ns() >= create_after_ns_ && directory_error_ == 0 &&
+         unsynced_->failure_of(directory_) == 0;
+}
+
 void JournalRing::create() {
-  if (state_ != State::kAbsent || stopped_ || loop_->now_ns() < create_after_ns_) return;
-  // After a failed fsync of the directory, a new name in it cannot be known to be durable.
-  if (directory_error_ != 0 || unsynced_->failure_of(directory_) < 0) return;
+  if (!may_create()) return;
   Io& io = loop_->io();
   state_ = State::kCreating;
   path_ = directory_ + "/" + journal_file_name(io.random());
@@ -151,9 +161,10 @@ void JournalRing::on_created(int32_t result) {
     space_.extend(file_size_);
     wanted_size_ = file_size_;
     limit_ = max_size_;
-    usable_bytes_ = measured_bytes_;
     aged_ns_ = measured_ns_ = loop_->now_ns();
     growth_failed_ = false;
+    allocates_ = true;
+    allocated_end_ = 0;
     cut_sequence_ = next_sequence_;
     durable_list_ = {};
   } else {
@@ -185,6 +196,7 @@ double JournalRing::checkpoint_urgency() const {
 }
 
 uint64_t JournalRing::coming_bytes() const {
+  if (creating() || may_create()) return kMaxJournalRoundBytes;
   if (!writable() || !control_.kept.empty()) return 0;
   return std::max(space_.before_cut(), may_grow() ? capacity() - space_.size() : 0);
 }
@@ -215,20 +227,40 @@ void JournalRing::fit(bool is_full) {
   // A kept list lies after the rounds.
   shortens_ = control_.kept.empty() && durable_list_.length == 0 && space_.shorten(wanted_size_);
   if (shortens_ || loop_->now_ns() >= measured_ns_ + kMeasureSpaceNs) {
-    file_size_ = space_.size();
-    measured_ns_ = loop_->now_ns();
-    loop_->io().run_task(resize_.on_disk(directory_));
+    if (shortens_) allocated_end_ = 0;
+    start_resize();
   } else if (space_.size() < wanted_size_) {
-    growth_end_ = std::min(wanted_size_, space_.size() + (above_base_size() ? kLongGrowthStep : kGrowthStep));
-    zeros_.start(*this, journal_zeros(), {space_.size(), growth_end_ - space_.size()},
-                 [this](Status wrote) { on_grown(wrote); });
+    grow();
   } else {
-    erase_stale_rounds();
+    write_zeros();
   }
 }
 
+bool JournalRing::has_large_rounds() const { return mean_round_bytes_ >= kLargeRoundBytes; }
+
+// A hole is allocated first, so that no round finds the disk full. The write of its last block makes the size durable.
+void JournalRing::grow() {
+  if (has_large_rounds() && allocates_ && allocated_end_ <= space_.size()) {
+    allocation_end_ = std::min(wanted_size_, space_.size() + kHoleGrowthStep);
+    return start_resize();
+  }
+  const bool by_hole = allocated_end_ > space_.size();
+  const uint64_t step = above_base_size() ? kLongGrowthStep : kGrowthStep;
+  growth_end_ = by_hole ? allocated_end_ : std::min(wanted_size_, space_.size() + step);
+  const uint64_t length = by_hole ? kJournalBlock : growth_end_ - space_.size();
+  zeros_.start(*this, journal_zeros(), {growth_end_ - length, length},
+               [this, by_hole](Status wrote) { on_grown(wrote, by_hole); });
+}
+
+void JournalRing::start_resize() {
+  file_size_ = space_.size();
+  measured_ns_ = loop_->now_ns();
+  loop_->io().run_task(resize_.on_disk(directory_));
+}
+
+// Fills holes and erases stale rounds.
 // The steps follow each other at once only while no round waits behind them. A step that fails is not repeated.
-void JournalRing::erase_stale_rounds() {
+void JournalRing::write_zeros() {
   const uint64_t now_ns = loop_->now_ns();
   if (now_ns >= aged_ns_ + kAgeRoundsNs) {
     aged_ns_ = now_ns;
@@ -236,7 +268,8 @@ void JournalRing::erase_stale_rounds() {
   }
   if (erased_sequence_ != next_sequence_ && now_ns < erased_ns_ + kErasurePauseNs) return;
   const uint64_t step = std::clamp<uint64_t>(whole_blocks(space_.size() / 8), kJournalBlock, kGrowthStep);
-  const std::optional<JournalExtent> blocks = space_.take_stale(step);
+  std::optional<JournalExtent> blocks = has_large_rounds() ? std::nullopt : space_.take_hole(step);
+  if (!blocks) blocks = space_.take_stale(step);
   if (!blocks) return;
   erased_ns_ = now_ns;
   erased_sequence_ = next_sequence_;
@@ -249,6 +282,7 @@ void JournalRing::erase_stale_rounds() {
 // Only released rounds are cut off, so it does not matter whether that succeeds or is durable.
 int32_t JournalRing::resize_file(FileSystem& files) {
   if (shortens_) std::ignore = files.truncate(file_, file_size_);
+  if (allocation_end_ > 0) allocates_ = files.allocate(file_, allocation_end_).has_value();
   const Result<FileSystemSpace> space = files.space(directory_);
   if (space) measured_bytes_ = space->usable_bytes;
   return space ? 0 : -space.error().code;
@@ -256,18 +290,19 @@ int32_t JournalRing::resize_file(FileSystem& files) {
 
 // The base size stays, so that a disk that fills up does not lose its journal.
 void JournalRing::on_resized(int32_t result) {
-  usable_bytes_ = measured_bytes_;
+  if (const uint64_t end = std::exchange(allocation_end_, 0); end > 0 && allocates_ && result == 0)
+    allocated_end_ = end;
   if (result == 0 && !growth_failed_) {
-    const uint64_t share = whole_blocks((usable_bytes_ + file_size_) / kFreeSpaceShare);
+    const uint64_t share = whole_blocks((measured_bytes_ + file_size_) / kFreeSpaceShare);
     if (control_.kept_list.length + durable_list_.length == 0) max_size_ = std::clamp(share, max_size_, largest_size());
     limit_ = std::clamp(share, base_size(), max_size_);
   }
   listener_.on_ring_changed();
 }
 
-void JournalRing::on_grown(Status wrote) {
+void JournalRing::on_grown(Status wrote, bool by_hole) {
   if (wrote) {
-    space_.extend(growth_end_);
+    space_.extend(growth_end_, by_hole);
   } else {
     growth_failed_ = wrote.error().code != ENOSPC && wrote.error().code != EDQUOT;
     measured_ns_ = loop_->now_ns();
@@ -298,6 +333,7 @@ void JournalRing::write_round(size_t length) {
   CHECK(bytes <= room() && may_start_round());
   uint8_t* buffer = next_round();
   Round& round = free_round();
+  mean_round_bytes_ = (((kRoundsInMean - 1) * mean_round_bytes_) + bytes) / kRoundsInMean;
   round.overlaps = writing_round();
   round.sequence = next_sequence_++;
   round.place = space_.take(bytes, wanted_size_);

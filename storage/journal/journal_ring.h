@@ -7,6 +7,10 @@
 // of the live rounds, within its capacity. It is extended in small steps, because such writes delay the rounds. Above
 // its base size, it is halved when half of it has not been needed for 60 s.
 //
+// Under a load with large rounds, it grows by holes, whose blocks are allocated but not written. A round in a hole
+// then waits for a commit of the file system, which costs less than writing its bytes twice.
+// When the rounds become small, the holes that are left get their zeros in the steps of an erasure.
+//
 // Released rounds hold records that may have been deleted since. Those that no later round has overwritten after 30 to
 // 80 s are overwritten with zeros.
 //
@@ -81,8 +85,6 @@ class JournalRing {
   [[nodiscard]] bool may_grow() const { return writable() && !stopped_ && space_.size() < capacity(); }
   [[nodiscard]] bool above_base_size() const { return writable() && space_.size() > base_size(); }
   [[nodiscard]] bool has_stale_rounds() const { return writable() && space_.has_stale(); }
-  // While the journal is in use, this is measured every second.
-  [[nodiscard]] uint64_t usable_bytes() const { return usable_bytes_; }
   // No further write starts in the background, and no file is created.
   void stop_growing() { stopped_ = true; }
   bool exists() const { return state_ == State::kOpen || state_ == State::kBroken; }
@@ -98,7 +100,7 @@ class JournalRing {
 
   // Returns the largest length of the next round, or 0 unless the file is writable.
   uint64_t room() const { return writable() ? space_.room() : 0; }
-  // Returns how many bytes the growth of the file, or the next release, can add to the free space.
+  // Returns how many bytes the creation or the growth of the file, or the next release, can add to the free space.
   [[nodiscard]] uint64_t coming_bytes() const;
   // Sequences continue in the next file.
   uint64_t next_sequence() const { return next_sequence_; }
@@ -153,6 +155,7 @@ class JournalRing {
     bool failed = false;
   };
 
+  [[nodiscard]] bool may_create() const;
   int32_t create_file(FileSystem& files);
   Status fill_new_file(FileSystem& files);
   void on_created(int32_t result);
@@ -166,8 +169,11 @@ class JournalRing {
   void choose_size();
   int32_t resize_file(FileSystem& files);
   void on_resized(int32_t result);
-  void on_grown(Status wrote);
-  void erase_stale_rounds();
+  [[nodiscard]] bool has_large_rounds() const;
+  void grow();
+  void start_resize();
+  void on_grown(Status wrote, bool by_hole);
+  void write_zeros();
   Round& free_round();
   void end_rounds();
   void on_list_written(Status wrote);
@@ -195,6 +201,8 @@ class JournalRing {
   uint64_t max_size_ = 0;   // No round lies after this position. It rises only while no kept list lies there.
   uint64_t measured_bytes_ = 0;
   bool shortens_ = false;
+  uint64_t allocation_end_ = 0;  // Unless it is 0, the task allocates the file up to here.
+  bool allocates_ = true;        // After a failure, the file grows only by zeros.
   int directory_error_ = 0;
   JournalControl control_;
   std::unique_ptr<JournalBlock> control_block_;
@@ -204,9 +212,10 @@ class JournalRing {
   bool growth_failed_ = false;  // It was no lack of space, so the file does not grow again.
   uint64_t wanted_size_ = 0;
   uint64_t growth_end_ = 0;
+  uint64_t allocated_end_ = 0;
   uint64_t needed_ns_ = 0;    // More than half of the wanted size was last needed at this time.
   uint64_t measured_ns_ = 0;  // The limit is from this time.
-  uint64_t usable_bytes_ = 0;
+  uint64_t mean_round_bytes_ = 0;
   uint64_t aged_ns_ = 0;
   uint64_t erased_ns_ = 0;        // The latest step of the erasure began at this time,
   uint64_t erased_sequence_ = 0;  // and before this round.

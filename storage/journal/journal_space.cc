@@ -43,10 +43,12 @@ uint64_t JournalSpace::room() const {
 
 void JournalSpace::take_out(JournalExtent extent) {
   free_.remove(extent);
+  holes_.remove(extent);
   for (Extents& stale : stale_) stale.remove(extent);
 }
 
-void JournalSpace::extend(uint64_t size) {
+void JournalSpace::extend(uint64_t size, bool is_hole) {
+  if (is_hole) holes_.add({.position = size_, .length = size - size_});
   free_.add({.position = size_, .length = size - size_});
   size_ = size;
 }
@@ -95,6 +97,15 @@ std::optional<JournalExtent> JournalSpace::take_stale(uint64_t max_bytes) {
   const JournalExtent last = stale_.back().list.back();
   const uint64_t length = std::min(last.length, max_bytes);
   const JournalExtent blocks{.position = last.end() - length, .length = length};
+  take_out(blocks);
+  return blocks;
+}
+
+// Holes further ahead can wait, so the zeros take no more of the disk than the rounds do.
+std::optional<JournalExtent> JournalSpace::take_hole(uint64_t max_bytes) {
+  if (holes_.list.empty() || holes_.list.front().position > head_ + max_bytes) return std::nullopt;
+  const JournalExtent blocks{.position = holes_.list.front().position,
+                             .length = std::min(holes_.list.front().length, max_bytes)};
   take_out(blocks);
   return blocks;
 }

@@ -23,7 +23,8 @@ class JournalSpace {
   // Returns the length of the largest round that fits.
   [[nodiscard]] uint64_t room() const;
 
-  void extend(uint64_t size);
+  // With `is_hole`, the new blocks have not been written.
+  void extend(uint64_t size, bool is_hole = false);
   // Does nothing, and returns false, if something after `size` is in use.
   bool shorten(uint64_t size);
   // Returns the place for a round that fits into room(). It wraps at `preferred_end` if there is room before that.
@@ -41,6 +42,8 @@ class JournalSpace {
   void age();
   // Returns blocks that are due, which no round gets until on_erased().
   std::optional<JournalExtent> take_stale(uint64_t max_bytes);
+  // Does the same for the first blocks that have never been written.
+  std::optional<JournalExtent> take_hole(uint64_t max_bytes);
   void on_erased(JournalExtent blocks) { free_.add(blocks); }
 
  private:
@@ -59,6 +62,7 @@ class JournalSpace {
   Extents before_cut_;
   Extents since_cut_;
   std::array<Extents, 3> stale_;  // These parts of `free_` ascend in age.
+  Extents holes_;                 // This is a part of it too.
   uint64_t size_ = kJournalRingStart;
   uint64_t head_ = 0;  // The newest round ends here.
 };

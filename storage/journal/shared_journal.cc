@@ -117,10 +117,10 @@ void SharedJournal::update_room() {
   };
   store_if_changed(room_, of_round(ring_.room()));
   store_if_changed(coming_room_, of_round(ring_.coming_bytes()));
+  store_if_changed(has_file_, ring_.exists());
   store_if_changed(ring_urgency_, std::floor(ring_.checkpoint_urgency() * kUrgencyLevels) / kUrgencyLevels);
   store_if_changed(above_base_size_, ring_.above_base_size());
   store_if_changed(has_stale_rounds_, ring_.has_stale_rounds());
-  store_if_changed(usable_bytes_, ring_.usable_bytes());
 }
 
 void SharedJournal::write_round() {

@@ -50,8 +50,9 @@ class SharedJournal final : JournalRing::Listener {
 
   // Returns the largest possible size of the next round, or 0. Other shards may use that space first.
   size_t room() const { return room_; }
-  // Returns whether a round of this length will fit when the file has grown or the checkpoint has ended.
+  // Returns whether a round of this length will fit when the file exists or has grown, or after the checkpoint.
   bool expects_room(size_t length) const { return length <= coming_room_; }
+  [[nodiscard]] bool has_file() const { return has_file_; }
   // A shard reports how many of its logs have live entries.
   void change_logs(size_t from, size_t to) { logs_ += to - from; }
   // Estimates how many logs the checkpoints of all journals in the log directory have to sync.
@@ -60,7 +61,6 @@ class SharedJournal final : JournalRing::Listener {
   bool above_base_size() const { return above_base_size_; }
   // Returns whether it has rounds to erase, which needs that request every few seconds.
   [[nodiscard]] bool has_stale_rounds() const { return has_stale_rounds_; }
-  [[nodiscard]] uint64_t usable_bytes() const { return usable_bytes_; }
   // Somebody waits for the checkpoint in progress, or for the one that has been requested. Any shard may call it.
   void hurry() { hurried_ = true; }
   // Returns a value from 0 to 1. At 1, the syncs of the checkpoint are not spread.
@@ -105,11 +105,11 @@ class SharedJournal final : JournalRing::Listener {
   std::atomic<JournalLane*> gathering_{nullptr};
   std::atomic<size_t> next_lane_{0};
   std::atomic<size_t> room_{0};
-  std::atomic<size_t> coming_room_{0};
+  std::atomic<size_t> coming_room_{kMaxJournalRoundBytes};
+  std::atomic<bool> has_file_{false};
   std::atomic<size_t> logs_{0};
   std::atomic<bool> above_base_size_{false};
   std::atomic<bool> has_stale_rounds_{false};
-  std::atomic<uint64_t> usable_bytes_{0};
   std::atomic<uint64_t> rounds_{0};
   std::atomic<double> ring_urgency_{0};
   std::atomic<bool> hurried_{false};

@@ -11,6 +11,8 @@
 #include "broker/replica/partition/log_opener.h"
 #include "broker/replica/partition/partition_set.h"
 #include "reactor/base/check.h"
+#include "storage/dir/log_dirs.h"
+#include "storage/file/commit_choice.h"
 #include "storage/format/checkpoint.h"
 #include "tests/sim/client/client_tls.h"
 #include "tests/sim/client/heartbeat_member.h"
@@ -187,6 +189,11 @@ void BrokerProcess::crash(CrashKind kind) {
   hopped_ += hopped_now();
   if (has_unopened_logs()) world_.count(Fault::kEndWithUnopenedLogs);
   if (ready() && shard(0).storage.tail_budget->used > 0) world_.count(Fault::kCrashWithTail);
+  for (const storage::LogDir* directory : ready() ? shard(0).log_dirs.online() : std::vector<storage::LogDir*>()) {
+    if (directory->scheduler->commit_choice().uses_groups(storage::LoadShare::kLarge)) {
+      world_.count(Fault::kCrashInGroupCommits);
+    }
+  }
   for (auto& io : alive_->ios) io->interrupt_tasks();
   disconnect(*alive_, kind);
   disk_.crash(kind);

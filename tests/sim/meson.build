@@ -76,6 +76,7 @@ sources = files(
   'earlier_writes_test.cc',
   'evidence_crash_test.cc',
   'fetch_messages_test.cc',
+  'group_commit_test.cc',
   'io_test.cc',
   'journal_crash_test.cc',
   'journal_load_test.cc',

@@ -10,6 +10,8 @@
 #include "reactor/core/loop.h"
 #include "storage/dir/log_dir.h"
 #include "storage/journal/journal_replay.h"
+#include "storage/log/write/append_queue.h"
+#include "storage/log/write/group_writeback.h"
 #include "storage/log/write/sync_queue.h"
 #include "tests/sim/world/sim_io.h"
 #include "tests/unit/storage/compaction/keyed_log.h"
@@ -22,7 +24,9 @@ constexpr uint64_t kFewSyncs = kMany / 4;
 constexpr const char* kSegment = "/data/t-7/00000000000000000000.log";
 
 struct Logs final : storage::LogObserver {
-  explicit Logs(int partitions, const SimDisk::Sharing& sharing = {.min_paths = 4}, uint64_t seed = 1) : world(seed) {
+  explicit Logs(int partitions, const SimDisk::Sharing& sharing = {.min_paths = 4}, uint64_t seed = 1,
+                double cached = 0)
+      : world(seed), io(world, disk, network, {.cached = cached}) {
     disk.sharing = sharing;
     disk.faults.loses_page_cache = seed % 2 == 1;
     config.replicated = true;
@@ -82,6 +86,22 @@ struct Logs final : storage::LogObserver {
     settle();
   }
 
+  // Appends as a page-cache topic does, and syncs all logs as a stop does.
+  void append_and_sync() {
+    std::vector<storage::Log*> logs;
+    config.flush_messages = storage::kFlushNever;
+    for (auto& log : all) {
+      if (log->failed()) continue;
+      logs.push_back(log.get());
+      log->set_config(config);
+      batches.push_back(storage::test::keyed_batch("key", "value", world.wall_ms()));
+      log->append(batches.back(), 0, storage::AppendOrigin::kClient, world.wall_ms());
+    }
+    run_until([&] { return !shard->appends->has_jobs(); });
+    storage::Log::request_syncs(logs);
+    settle();
+  }
+
   void checkpoint_journal() {
     shard->syncs->close_journals();
     settle();
@@ -136,8 +156,8 @@ struct Logs final : storage::LogObserver {
   World world;
   SimDisk disk{world};
   SimNetwork network{world};
-  // The journal cannot read the first batches back when its file exists, so they are synced.
-  SimIo io{world, disk, network, {.cached = 0}};
+  // Unless they are cached, the journal cannot read the first batches back when its file exists, so they are synced.
+  SimIo io;
   storage::LogConfig config;
   Uuid topic_id{{1}};
   std::deque<std::vector<uint8_t>> batches;
@@ -149,21 +169,32 @@ struct Logs final : storage::LogObserver {
 
 TEST(SharedSyncs, NewLogsShareTheirFirstSync) {
   Logs logs(kMany, {.min_paths = 32});
-  logs.append();
+  logs.append_and_sync();
   EXPECT_LT(logs.syncs(), kFewSyncs);
   EXPECT_EQ(logs.recover(), kMany);
 }
 
+TEST(SharedSyncs, NewLogsThatProducersWaitForUseTheJournalInstead) {
+  Logs logs(kMany, {.min_paths = 32}, /*seed=*/1, /*cached=*/1);
+  logs.append();
+  EXPECT_EQ(logs.shared_syncs(), 0U);
+  EXPECT_LE(logs.shard->counters.syncs, 12U);
+  EXPECT_EQ(logs.recover(), kMany);
+}
+
 TEST(SharedSyncs, AJournalCheckpointSyncsNoSegmentByItself) {
-  Logs logs(kMany, {.min_paths = 32});
+  constexpr size_t kGroups = 3;
+  Logs logs(kGroups * storage::GroupWriteback::kMaxLogs, {.min_paths = 32});
   logs.append();
   logs.append();
   // A first batch is synced if its log is created before the journal. Every second one is left to the checkpoint.
   ASSERT_TRUE(std::ranges::all_of(logs.all, [](const auto& log) { return log->synced_end().offset < 2; }));
-  const uint64_t before = logs.syncs();
+  const uint64_t shared_before = logs.shared_syncs();
+  const uint64_t segments_before = logs.shard->counters.syncs;
   logs.checkpoint_journal();
-  EXPECT_EQ(logs.syncs() - before, 2U) << "one shared sync, and one for the removal of the journal";
-  EXPECT_EQ(logs.recover(), 2 * kMany);
+  EXPECT_EQ(logs.shared_syncs() - shared_before, kGroups);
+  EXPECT_EQ(logs.shard->counters.syncs, segments_before);
+  EXPECT_EQ(logs.recover(), 2 * kGroups * storage::GroupWriteback::kMaxLogs);
 }
 
 TEST(SharedSyncs, AShutdownSyncsNoLogByItself) {
@@ -203,22 +234,19 @@ TEST(SharedSyncs, WhatTheyDoNotCoverIsSyncedByItself) {
 
 TEST(SharedSyncs, AFailureFailsOnlyItsLogAndEndsTheSharing) {
   Logs logs(10, {.min_paths = 4, .loses = kSegment});
-  logs.shard->syncs->use_journals({});
-  logs.append();
+  logs.append_and_sync();
   EXPECT_EQ(logs.failed(), 1);
   EXPECT_EQ(logs.all[7]->durable_end().offset, 0);
   EXPECT_TRUE(logs.all[7]->sync_has_failed());
   const uint64_t before = logs.shared_syncs();
-  logs.append();
-  logs.checkpoint_journal();
+  logs.append_and_sync();
   EXPECT_EQ(logs.shared_syncs(), before);
   EXPECT_EQ(logs.recover(), 18);
 }
 
 TEST(SharedSyncs, AFailureThatOnlyTheWritebackReportsFailsItsLog) {
   Logs logs(10, {.min_paths = 4, .drops = kSegment});
-  logs.shard->syncs->use_journals({});
-  logs.append();
+  logs.append_and_sync();
   EXPECT_EQ(logs.failed(), 1);
   EXPECT_EQ(logs.all[7]->durable_end().offset, 0);
   EXPECT_TRUE(logs.all[7]->sync_has_failed());
@@ -293,7 +321,7 @@ TEST(SharedSyncs, APowerLossAfterAnyChangeLosesNothingDurable) {
       for (int i = 0; i < 2 && !truncates; ++i) logs.append();
       logs.checkpoint_journal();
       interrupted = logs.disk.lost_power();
-      EXPECT_TRUE(interrupted || logs.shared_syncs() > 1);
+      EXPECT_TRUE(interrupted || logs.shared_syncs() > (truncates ? 1 : 0));
       logs.recover();
     }
   }

@@ -217,11 +217,13 @@ void append_all(ProduceOrder::Place& place) {
   if (state.rebuilt_bytes > 0) state.output_watch = &state.request.make_state<OutputWatch>(state);
   const BufferPressure pressure = buffer_pressure(state);
   const uint64_t muted_ns = ns_of_ms(state.request.throttle_ms());
+  const bool pipelined = state.request.origin().requests() > 1;
   bool has_refusals = false;
   size_t bytes = 0;
   for (const ProduceSlot& slot : state.slots) bytes += slot.batch.size();
   for (ProduceSlot& slot : state.slots) {
     slot.bulk = bytes > storage::Journal::kBulkBytes;
+    slot.pipelined = pipelined;
     if (slot.shard != kNoShard) slot.produce = &state.home.services->produce_shards[slot.shard];
     slot.pressure = pressure;
     slot.muted_ns = muted_ns;

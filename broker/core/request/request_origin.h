@@ -22,6 +22,9 @@ class RequestOrigin {
   virtual const ConnectionInfo& info() const = 0;
   virtual BrokerShard& broker_shard() = 0;
 
+  // Returns how many requests have started and still have to send their responses.
+  [[nodiscard]] virtual int requests() const = 0;
+
   // Reports the shard that owns a request's state, so that the connection can migrate there.
   virtual void note_target(ShardId shard, RequestWork work) = 0;
   // Reports the fetch session that has to migrate with the connection.

@@ -180,6 +180,7 @@ bool append_admitted(ProduceSlot& slot, Partition& partition) {
   }
   slot.partition = &partition;
   if (slot.bulk && slot.synced) partition.log().note_bulk(slot.appended);
+  if (slot.pipelined && slot.synced && slot.acks == -1) partition.log().note_pipelined();
   join_commit_gather(slot, partition);
   slot.waiter.offset = slot.appended.last_offset + 1;
   slot.waiter.done = &on_append_done;

@@ -75,6 +75,7 @@ struct ProduceSlot : FanOut<ProduceSlot>::SlotBase {
   bool superseded = false;  // a later entry of the request names the partition again: that one counts
   bool synced = false;      // The topic has flush.messages=1.
   bool bulk = false;        // The request is large.
+  bool pipelined = false;   // Its connection has other requests in flight.
   BufferPressure pressure = BufferPressure::kNone;
   std::unique_ptr<RebuiltBatch> rebuilt;     // Only the home shard uses this pointer.
   ProduceJob* job = nullptr;                 // It is null if the batch needs no worker thread.

@@ -90,7 +90,7 @@ class Connection final : public FrameSink,
   bool is_muted() const;
   // Begins or ends a time in which a disk's budget keeps the connection from being read. Such times may overlap.
   void hold_for_disk(bool held);
-  int requests() const { return responses_.size(); }
+  int requests() const override { return responses_.size(); }
   // Returns whether every response before that of the request has been sent.
   bool is_next(const Request& request) const { return responses_.sending() == 0 && responses_.is_first(request); }
   uint64_t sent_bytes() const { return responses_.sent_bytes(); }

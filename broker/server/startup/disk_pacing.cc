@@ -2,7 +2,9 @@
 
 #include "broker/core/shard/broker_shard.h"
 #include "reactor/linux/cgroup.h"
+#include "reactor/linux/device_load.h"
 #include "storage/dir/log_dirs.h"
+#include "storage/file/commit_choice.h"
 #include "storage/file/disk_job.h"
 #include "storage/log/write/log_deletion.h"
 
@@ -13,7 +15,10 @@ DiskPacing::DiskPacing(std::span<const std::unique_ptr<BrokerShard>> shards, std
   for (const storage::LogDir* directory : here_.log_dirs.online()) {
     const std::shared_ptr<storage::DiskScheduler>& disk = directory->scheduler;
     if (min_step_bytes) disk->set_min_step_bytes(*min_step_bytes);
-    if (here_.shard.io().has_real_time()) disk->set_limits(open_cgroup_io_limits(disk->device()));
+    if (here_.shard.io().has_real_time()) {
+      disk->set_limits(open_cgroup_io_limits(disk->device()));
+      disk->commit_choice().set_device_counter([device = disk->device()] { return posix::device_bytes(device); });
+    }
     const std::shared_ptr<ReadPacer> reads = storage::make_read_pacer(disk);
     for (const std::unique_ptr<BrokerShard>& shard : shards) {
       shard->storage.deletions->use_scheduler(directory->path(), disk);

@@ -10,6 +10,7 @@
 #include "storage/log/core/log_parts.h"
 #include "storage/log/read/offset_order.h"
 #include "storage/log/write/append_queue.h"
+#include "storage/log/write/busy_commits.h"
 #include "storage/log/write/catch_up.h"
 #include "storage/log/write/sync_queue.h"
 #include "storage/log/write/write_gate.h"
@@ -134,7 +135,10 @@ void Log::note_bulk(const AppendResult& batch) {
   if (batch.duplicate) return;
   if (batch.base_offset != state.bulk_until) state.bulk_from = batch.base_offset;
   state.bulk_until = batch.last_offset + 1;
+  state.load.has_bulk = true;
 }
+
+void Log::note_pipelined() { parts_->sync.directory()->busy->note_pipelined(); }
 
 const LogPosition& Log::durable_end() const { return parts_->sync.durable_end(); }
 const LogPosition& Log::synced_end() const { return parts_->sync.end(); }

@@ -7,6 +7,15 @@
 
 namespace pelton::storage {
 
+// What CommitMeter knows of a log's share of its disk's load.
+struct RecentLoad {
+  uint64_t period_ns = 0;  // The log has got `bytes` since this time.
+  uint64_t bytes = 0;
+  uint64_t medium_until_ns = 0;
+  uint64_t large_until_ns = 0;
+  bool has_bulk = false;  // Some of those bytes are from large requests, or from a leader.
+};
+
 struct JournalState {
   LogPosition durable;         // The end of the newest entry whose write has completed.
   LogPosition staged;          // The end of the newest entry, which may still be in memory.
@@ -16,10 +25,9 @@ struct JournalState {
   int64_t bulk_from = 0;       // The batches from this offset to the next one are from large requests.
   int64_t bulk_until = 0;
   uint64_t waiting_ns = 0;      // The log began to wait for room in the journal at this time, or 0.
-  uint64_t busy_until_ns = 0;   // Its backlog has outgrown the journal recently, so only a smaller one is journaled.
   int32_t member = -1;          // The log's index among those that have live entries, or -1.
-  bool writes_bulk = false;     // The last direct sync covered so much that the next write is not journaled either.
   bool queued_as_bulk = false;  // The log waits for its sync in DirectorySync::bulk.
+  RecentLoad load;
 };
 
 // Returns the later position, or `synced` if both have the same offset.

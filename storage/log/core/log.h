@@ -282,6 +282,8 @@ class Log {
   void gather_commit(const AppendResult& batch);
   // Lets the journal entries and syncs of other logs pass those of this batch, which has just been appended.
   void note_bulk(const AppendResult& batch);
+  // The batch that has just been appended is from a connection with several requests in flight.
+  void note_pipelined();
   // The queued batches below `end_offset` do not wait in memory for a checkpoint. on_written() finds them in the file.
   void write_to_file(int64_t end_offset);
   // The file that is appended to is never closed to make room for others.

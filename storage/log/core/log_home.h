@@ -18,6 +18,7 @@ namespace pelton::storage {
 class DiskScheduler;
 class JournalReplay;
 class LogDir;
+class TailReserve;
 struct ShardStorage;
 
 struct CheckpointLimits {
@@ -48,6 +49,7 @@ class LogHome {
 
   // It paces the background work. Log directories on the same file system share it, and it is never null.
   std::shared_ptr<DiskScheduler> scheduler;
+  std::shared_ptr<TailReserve> tail_reserve;  // It is never null.
   // Startup sets this before it loads a log, if some journal entries could not be replayed.
   std::shared_ptr<JournalReplay> unfinished_replay;
   // Startup sets this if Apache Kafka may have compacted logs here. Its compaction leaves gaps between segments.

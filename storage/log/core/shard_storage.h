@@ -14,6 +14,7 @@
 #include "reactor/core/shard.h"
 #include "storage/file/byte_budget.h"
 #include "storage/file/read_traffic.h"
+#include "storage/file/tail_blocks.h"
 
 namespace pelton::storage {
 
@@ -56,6 +57,7 @@ struct ShardStorage {
   std::shared_ptr<ProducerBudget> producer_budget;
   // The tails of all shards share it. Its limit is 0 unless the owner replaces it before the first append.
   std::shared_ptr<ByteBudget> tail_budget = std::make_shared<ByteBudget>();
+  const std::shared_ptr<TailBlocks> tail_blocks = std::make_shared<TailBlocks>();
   // The owner makes all shards share it.
   std::shared_ptr<ReadTraffic> read_traffic = std::make_shared<ReadTraffic>();
   // It counts what slices have copied from the tails of this shard.

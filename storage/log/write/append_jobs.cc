@@ -135,6 +135,7 @@ struct RollFiles {
 
   // A full disk may have room for the next segment's name alone, and a segment that is deleted next can do without the
   // rest. Its aborted transactions must be in their file anyway, because the segment stays if it cannot be renamed.
+  // They do not wait for a tail that is stuck, because the journal has its markers.
   Status write(FileSystem& files) {
     const std::vector<uint8_t> snapshot = encode_producer_snapshot(std::exchange(producers, {}));
     finished = side.write(files);
@@ -142,8 +143,9 @@ struct RollFiles {
     if (finished) {
       for (const int64_t old : replaced) std::ignore = files.unlink(path(old, kSnapshotSuffix));
     } else {
-      const std::optional<IndexWrite>& aborted = side.indexes[Segment::kTransactionIndexWrite];
-      if (!to_delete || !is_transient(finished.error()) || (aborted && !aborted->written)) return finished;
+      if (!to_delete || !is_transient(finished.error())) return finished;
+      std::optional<IndexWrite>& aborted = side.indexes[Segment::kTransactionIndexWrite];
+      if (aborted && !aborted->written && !aborted->perform(files)) return finished;
     }
     return create_empty_file(files, path(offset, kLogSuffix));
   }

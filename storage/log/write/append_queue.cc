@@ -140,6 +140,7 @@ void AppendQueue::write_oldest(Log::Parts& log, bool may_block) {
     return pending.saving ? log.storage.files->work().prioritize(*log.directory) : start_save_job(log);
   }
   if (!may_block) {
+    if (SyncQueue::holds_writes(log)) return;
     // Producers have had the end of the log read before their append, but coordinators have not.
     const bool prefetched = std::exchange(pending.prefetched, false);
     if (!active.is_open() && !prefetched && !end_is_in_memory(log)) return start_prefetch_job(log);
@@ -217,6 +218,7 @@ void AppendQueue::write_some(DirtyLogs& logs, DeferredWork& rest) {
 }
 
 void AppendQueue::flush() {
+  syncs_.release_writes();
   DirtyLogs now;
   now.swap(dirty_);
   now.splice(now.end(), bulk_);

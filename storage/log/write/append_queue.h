@@ -8,8 +8,8 @@
 // behind such work, in order, and no other log does.
 //
 // A small producer's log is written at the end of its own iteration, even if it waited in the queue of large requests.
-// When a journal round or a shared sync makes many logs durable, their durable ends move at once, and their partitions
-// are notified in steps.
+// When a journal round or the sync of a directory makes many logs durable, their durable ends move at once, and their
+// partitions are notified in steps.
 //
 // One shard owns the object, which outlives the logs. The queued bytes belong to the callers of Log::append and must
 // stay until written_end() has passed them, or until on_suspended or on_log_failed. These two are never called while a

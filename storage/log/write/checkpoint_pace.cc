@@ -101,8 +101,6 @@ void CheckpointPace::on_sync_ended(uint64_t now_ns) {
   has_measured_ = true;
 }
 
-bool CheckpointPace::needs_shared_sync() const {
-  return has_measured_ && remaining_ * slot_ns() > checkpoint_.interval_ns;
-}
+bool CheckpointPace::would_be_late() const { return has_measured_ && remaining_ * slot_ns() > checkpoint_.interval_ns; }
 
 }  // namespace pelton::storage

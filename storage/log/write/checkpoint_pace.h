@@ -37,12 +37,12 @@ class CheckpointPace {
   uint64_t next_sync_ns(uint64_t now_ns, bool overlaps);
   // Returns how many syncs may be in flight.
   [[nodiscard]] size_t max_syncs() const;
-  // A sync that is not `measured` may be shared with other logs.
+  // A sync that is not `measured` may be part of a large group.
   void on_sync_started(uint64_t now_ns, bool measured);
   void on_sync_ended(uint64_t now_ns);
   // Returns whether separate syncs of the remaining logs would outlast the next interval. That is not known until the
   // first one has ended.
-  [[nodiscard]] bool needs_shared_sync() const;
+  [[nodiscard]] bool would_be_late() const;
 
  private:
   [[nodiscard]] uint64_t slot_ns() const;

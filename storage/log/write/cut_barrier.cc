@@ -46,7 +46,8 @@ void CutBarrier::start() {
   const auto round = std::make_shared<Round>(std::exchange(next_, Round()));
   auto work = [round, &home = home_, shared = within_.shared,
                marks = within_.marks ? within_.marks->path() : std::string()](FileSystem& files) {
-    if (shared) shared->sync(round->lists);
+    const uint64_t began_ns = home.scheduler->now_ns();
+    if (shared && shared->sync(round->lists)) round->shared_sync_ns = home.scheduler->now_ns() - began_ns;
     if (!round->lowered_claims) return Status();
     if (round->marks && !marks.empty()) round->marks = sync_once(files, {.path = marks});
     return round->marks ? home.sync_checkpoints() : round->marks;
@@ -56,6 +57,7 @@ void CutBarrier::start() {
 }
 
 void CutBarrier::on_done(Round& round, Status claims) {
+  if (round.shared_sync_ns) within_.queue.note_shared_sync(*round.shared_sync_ns);
   // The failed sync may also have dropped the marks of members that are not in this round.
   if (!round.marks && !is_transient(round.marks.error())) next_.marks = round.marks;
   while (!in_round_.empty()) {

@@ -8,7 +8,9 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -53,6 +55,7 @@ class CutBarrier {
     std::vector<std::vector<SyncPath>> lists;  // There is one for each member.
     bool lowered_claims = false;
     Status marks;
+    std::optional<uint64_t> shared_sync_ns;
   };
 
   void start();

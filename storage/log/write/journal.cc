@@ -18,8 +18,10 @@ namespace {
 
 static_assert(Journal::kMaxBacklogBytes + kJournalBlock <= kMaxJournalEntryBytes);
 constexpr size_t kReadBackCost = 4;
-// A log whose backlog was too large for the journal keeps the lower limit for this long.
-constexpr uint64_t kBusyLogNs = 10'000'000'000;
+// A producer with acks=1 waits for no round, so on a saturated disk the second write would only halve its bandwidth.
+constexpr uint64_t kMaxFloodBacklogBytes = uint64_t{16} << 10;
+// Further batches wait for the creation of the file.
+constexpr size_t kMaxBatchesWithoutFile = 12;
 // A round waits at most this long for the rest of a request's batches.
 constexpr uint64_t kMaxCommitGatherNs = 50'000'000;
 // Logs that wait for room look this often, because no message announces it.
@@ -60,12 +62,10 @@ JournalBegins files_begun_at(const Log::Parts& log, uint64_t position) {
 }  // namespace
 
 Journal::Journal(Loop& loop, UnsyncedFiles& unsynced, DirectorySync& directory, StorageCounters& counters,
-                 uint64_t tail_budget, std::shared_ptr<SharedJournal> shared, Shard* shard,
-                 std::shared_ptr<DiskScheduler> disk)
+                 std::shared_ptr<SharedJournal> shared, Shard* shard, std::shared_ptr<DiskScheduler> disk)
     : loop_(loop),
       directory_(directory),
       counters_(counters),
-      tail_budget_(tail_budget),
       shared_(std::move(shared)),
       lane_(shared_->attach({this, &loop, &unsynced, shard})),
       checkpoint_(loop, directory, *shared_, members_, std::move(disk), [this] { note_progress(); }) {}
@@ -83,10 +83,6 @@ bool Journal::idle() const {
          !checkpoint_.in_progress() && !checkpoint_wanted_;
 }
 
-uint64_t Journal::bulk_bytes(const DiskScheduler& disk) {
-  return disk.write_budget().is_saturated() ? kBulkBytes / 4 : kBulkBytes;
-}
-
 // Returns whether the last `bytes` of the log may be an entry, if there is room. `queued_bytes` are about to follow.
 bool Journal::may_take(Log::Parts& log, uint64_t bytes, uint64_t queued_bytes) {
   const std::string_view name = directory_name_of(log);
@@ -96,27 +92,27 @@ bool Journal::may_take(Log::Parts& log, uint64_t bytes, uint64_t queued_bytes) {
   if (log.topic_id.is_zero() || name == kMetadataLog || name.size() > std::numeric_limits<uint8_t>::max()) {
     return false;
   }
-  JournalState& state = log.sync.journal();
-  if (bytes + queued_bytes == 0 || log.sync.end().offset < state.direct_until) return false;
+  if (bytes + queued_bytes == 0 || log.sync.end().offset < log.sync.journal().direct_until) return false;
   const LogPosition covered = covered_end(log);
   const LogPosition& written = log.offsets.written_end();
   const bool in_active = covered.segment_base == written.segment_base;
   if (!in_active && covered.offset != written.segment_base) return false;
   if ((in_active ? covered.position : 0) + bytes != written.position) return false;
-  // A backlog that keeps returning shows that the disk lacks the bandwidth to write this log twice.
-  const bool is_busy = loop_.now_ns() < state.busy_until_ns || checkpoint_.disk().write_budget().is_saturated();
-  const uint64_t limit = is_busy ? bulk_bytes(checkpoint_.disk()) : kMaxBacklogBytes;
   const uint64_t backlog = log.segments.bytes_between(log.sync.durable_end(), written);
-  if (backlog + queued_bytes <= limit && !state.writes_bulk) return true;
-  state.busy_until_ns = loop_.now_ns() + kBusyLogNs;
-  return false;
+  const bool is_acknowledged = log.tail.goal > std::max(log.tail.awaited_goal, log.sync.durable_end().offset);
+  const bool is_flood = is_acknowledged && checkpoint_.disk().write_budget().is_saturated();
+  return backlog + queued_bytes <= (is_flood ? kMaxFloodBacklogBytes : kMaxBacklogBytes) &&
+         !CommitMeter::uses_groups(log);
 }
 
-// Other writers may use the rest before the next measurement.
-bool Journal::disk_has_room_for_tails() const { return shared_->usable_bytes() >= 2 * tail_budget_; }
-
 bool Journal::expects(Log::Parts& log, uint64_t bytes) {
-  return shared_->room() > bytes && disk_has_room_for_tails() && may_take(log, uncovered_bytes(log), bytes);
+  return shared_->room() > bytes && may_take(log, uncovered_bytes(log), bytes);
+}
+
+// A few syncs are quicker than the creation of the file or a checkpoint that is overdue. A queue of them is not.
+bool Journal::prefers_syncs() const {
+  if (!shared_->has_file() && batches_without_file_ < kMaxBatchesWithoutFile) return true;
+  return room_is_overdue_ && directory_.wanted.empty();
 }
 
 // Returns when that many bytes can be published.
@@ -126,11 +122,12 @@ Journal::Room Journal::find_room(size_t bytes) {
   const size_t length = kJournalRoundHeader + bytes;
   if (length + lane_.queued() <= room) {
     room_is_overdue_ = false;
+    batches_without_file_ = 0;
     return Room::kNow;
   }
   if (room < kMaxJournalRoundBytes) request(JournalLane::kSpace);
   if (length <= room) return Room::kAfterRound;
-  return shared_->expects_room(length) && !room_is_overdue_ ? Room::kAfterRelease : Room::kNone;
+  return shared_->expects_room(length) && !prefers_syncs() ? Room::kAfterRelease : Room::kNone;
 }
 
 Journal::Room Journal::room_for(Log::Parts& log, uint64_t bytes) {
@@ -162,6 +159,7 @@ void Journal::end_entry(Log::Parts& log, uint64_t bytes) {
   const uint64_t bulk_before = std::exchange(bulk_end_, bulk_end_ + (SyncQueue::is_bulk(log) ? bytes : 0));
   if (member.after_cut.offset < 0) member.after_cut = {start_offset, cut_sequence_};
   member.lane_end = lane_.publish(entry_size(log, bytes));
+  directory_.meter.note_journaled(bytes);
   log.sync.journal().staged = log.offsets.written_end();
   if (entries_.empty()) directory_.watch->track(DiskQueue::kSyncs, oldest_entry_, loop_.io().now_ns());
   in_flight_.begin(checkpoint_.disk());
@@ -185,7 +183,10 @@ void Journal::add(Log::Parts& log, std::span<const iovec> batches, uint64_t byte
   if (must_queue(log) || !may_take(log, bytes)) return;
   const Room room = find_room(entry_size(log, bytes));
   // Batches that find no journal are synced, even if its file is ready before that sync starts.
-  if (room == Room::kNone) log.sync.journal().direct_until = log.offsets.written_end().offset;
+  if (room == Room::kNone && !shared_->has_file()) {
+    log.sync.journal().direct_until = log.offsets.written_end().offset;
+    ++batches_without_file_;
+  }
   if (room != Room::kNow) return;
   uint8_t* at = begin_entry(log, bytes);
   for (const iovec& piece : batches) at = static_cast<uint8_t*>(mempcpy(at, piece.iov_base, piece.iov_len));
@@ -237,7 +238,7 @@ void Journal::serve_waiting() {
     if (room == Room::kAfterRound || (room == Room::kNow && SyncQueue::is_bulk(log) && is_lane_long())) return flush();
     if (room == Room::kAfterRelease) {
       room_is_overdue_ = is_overdue(log.sync.journal().waiting_ns);
-      if (!room_is_overdue_) break;
+      if (!prefers_syncs()) break;
     }
     waiting_.pop_front();
     if (room == Room::kNow && read_back(log, bytes)) continue;
@@ -534,7 +535,7 @@ void Journal::on_release_done(bool released) {
 // An idle journal is emptied, frees its buffers, shrinks and erases its rounds, and then it has no timer.
 void Journal::on_tick() {
   const uint64_t rounds = shared_->rounds();
-  const bool quiet = std::exchange(rounds_at_tick_, rounds) == rounds;
+  const bool quiet = std::exchange(rounds_at_tick_, rounds) == rounds && directory_.meter.waiting_bytes() == 0;
   const bool has_work =
       std::exchange(release_failed_, false) || std::ranges::any_of(members_, [](const Member& member) {
         if (member.log == nullptr || !member.kept || member.after_cut.offset >= 0) return true;
@@ -550,7 +551,7 @@ void Journal::on_tick() {
     return;
   }
   // The checkpoint in progress leaves out what has come after its cut.
-  const bool writes_tails = (quiet && checkpoint_.in_progress()) || !disk_has_room_for_tails();
+  const bool writes_tails = quiet && checkpoint_.in_progress();
   for (const Member& member : writes_tails ? members_ : std::span<Member>()) {
     if (member.log != nullptr) want_in_file(*member.log, INT64_MAX);
   }

@@ -40,12 +40,8 @@ class Journal final : JournalClient {
   // So is a larger backlog of small batches. A volume needs longer for these bytes than for the operations of a sync.
   static constexpr uint64_t kMaxBacklogBytes = uint64_t{256} << 10;
 
-  // Returns the backlog above which a busy log is synced directly.
-  static uint64_t bulk_bytes(const DiskScheduler& disk);
-
   Journal(Loop& loop, UnsyncedFiles& unsynced, DirectorySync& directory, StorageCounters& counters,
-          uint64_t tail_budget, std::shared_ptr<SharedJournal> shared, Shard* shard,
-          std::shared_ptr<DiskScheduler> disk);
+          std::shared_ptr<SharedJournal> shared, Shard* shard, std::shared_ptr<DiskScheduler> disk);
   ~Journal();
   Journal(const Journal&) = delete;
   Journal& operator=(const Journal&) = delete;
@@ -92,9 +88,9 @@ class Journal final : JournalClient {
   enum class Room { kNow, kAfterRound, kAfterRelease, kNone };
 
   bool may_take(Log::Parts& log, uint64_t bytes, uint64_t queued_bytes = 0);
-  [[nodiscard]] bool disk_has_room_for_tails() const;
   [[nodiscard]] bool is_lane_long() const;
   [[nodiscard]] bool must_queue(const Log::Parts& log) const;
+  [[nodiscard]] bool prefers_syncs() const;
   Room find_room(size_t bytes);
   Room room_for(Log::Parts& log, uint64_t bytes);
   bool read_back(Log::Parts& log, uint64_t bytes);
@@ -126,7 +122,6 @@ class Journal final : JournalClient {
   Loop& loop_;
   DirectorySync& directory_;
   StorageCounters& counters_;
-  const uint64_t tail_budget_;
   std::shared_ptr<SharedJournal> shared_;
   JournalLane& lane_;
   std::vector<Entry> entries_;  // They have been published, but their logs have not been told of a result.
@@ -137,6 +132,7 @@ class Journal final : JournalClient {
   uint64_t bulk_end_ = 0;   // Counts the bytes of all bulk entries so far.
   IntrusiveList<Log::Parts, JournalTag> waiting_;
   bool room_is_overdue_ = false;  // No log waits for a checkpoint until there is room again.
+  size_t batches_without_file_ = 0;
 
   JournalCheckpoint checkpoint_;
   bool checkpoint_wanted_ = false;

@@ -5,15 +5,15 @@
 
 #include "storage/journal/shared_journal.h"
 #include "storage/log/core/log_parts.h"
+#include "storage/log/write/group_writeback.h"
 #include "storage/log/write/log_tail.h"
-#include "storage/log/write/sync_batch.h"
 #include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
 namespace {
 
 constexpr double kMaxUrgencyForTails = 0.5;
-// A disk counts as quiet this long after a client's last sync.
+// A disk counts as quiet this long after a client's last sync, unless one is waiting.
 constexpr uint64_t kQuietDiskNs = 1'000'000'000;
 // A paced checkpoint looks this often whether it has become urgent.
 constexpr uint64_t kCheckpointPollNs = 20'000'000;
@@ -38,7 +38,7 @@ void JournalCheckpoint::begin(const CheckpointPace::Checkpoint& work) {
 
 void JournalCheckpoint::begin_phase(Phase phase) {
   phase_ = phase;
-  next_member_ = offered_until_ = 0;
+  next_member_ = 0;
   syncing_.clear();
   pace_.begin(work_, /*writes_tails=*/phase == Phase::kWriting, loop_.now_ns());
 }
@@ -59,7 +59,8 @@ bool JournalCheckpoint::advance(bool closes) {
 }
 
 bool JournalCheckpoint::is_quiet(bool closes) const {
-  return closes || loop_.now_ns() >= pace_.disk().last_client_sync_ns() + kQuietDiskNs;
+  return closes ||
+         (directory_.meter.waiting_bytes() == 0 && loop_.now_ns() >= disk().last_client_sync_ns() + kQuietDiskNs);
 }
 
 // Returns whether the member has done its part of the phase up to the cut, or cannot do it.
@@ -87,23 +88,23 @@ bool JournalCheckpoint::start_member_syncs(bool closes) {
   const uint64_t now_ns = loop_.now_ns();
   const double urgency = closes ? 1 : shared_.checkpoint_urgency();
   const bool paced = pace_.update(cut_members_ - next_member_ + syncing_.size(), urgency, now_ns);
-  // syncfs passes twice over the files that appends keep dirtying, and fills the disk's queue ahead of the rounds.
   const bool quiet = is_quiet(closes);
   const bool writes = phase_ == Phase::kWriting;
+  // Large groups fill the disk's queue ahead of the rounds.
+  const bool in_large_groups =
+      quiet && !writes && (!paced || pace_.would_be_late()) && (closes || GroupWriteback::takes_bursts(disk()));
+  // The sync of a client that returns has to wait behind those that are queued.
+  const size_t queued = closes ? GroupWriteback::kMaxQueuedLogs : 2 * GroupWriteback::kMaxLogs;
+  const size_t most = in_large_groups ? queued : pace_.max_syncs();
+  const bool waits = paced && !(writes && quiet) && !in_large_groups;
   const size_t already_syncing = syncing_.size();
-  for (; next_member_ < cut_members_ && syncing_.size() < pace_.max_syncs(); ++next_member_) {
+  for (; next_member_ < cut_members_ && syncing_.size() < most; ++next_member_) {
     if (is_settled(next_member_)) continue;
-    const bool waits = paced && !(writes && quiet);
     if (const uint64_t due_ns = waits ? pace_.next_sync_ns(now_ns, !syncing_.empty()) : now_ns; due_ns > now_ns) {
       loop_.timers().start(sync_due_, std::min(due_ns, now_ns + kCheckpointPollNs));
       break;
     }
-    const bool offers = quiet && !writes && next_member_ >= offered_until_ && (!paced || pace_.needs_shared_sync());
-    if (offers) offered_until_ = std::min(cut_members_, next_member_ + SyncBatch::kMaxLogs);
-    for (size_t index = next_member_; offers && index < offered_until_; ++index) {
-      if (!is_settled(index)) directory_.batch->offer(*members_[index].log);
-    }
-    pace_.on_sync_started(now_ns, /*measured=*/paced && !offers && !writes && syncing_.empty());
+    pace_.on_sync_started(now_ns, /*measured=*/waits && !writes && syncing_.empty());
     const JournalMember& member = members_[next_member_];
     writes ? want_in_file(*member.log, member.cut_offset, /*awaited=*/quiet)
            : directory_.queue.want(*member.log, member.cut_offset);

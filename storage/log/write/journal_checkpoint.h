@@ -58,7 +58,6 @@ class JournalCheckpoint {
   Phase phase_ = Phase::kNone;
   size_t cut_members_ = 0;  // The checkpoint covers this many members, from the first on.
   size_t next_member_ = 0;
-  size_t offered_until_ = 0;     // The members before this one have been offered to a shared sync, or are synced.
   std::vector<size_t> syncing_;  // These members have the write or the sync of the checkpoint in flight.
   CheckpointPace::Checkpoint work_;
   CheckpointPace pace_;

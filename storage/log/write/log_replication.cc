@@ -56,6 +56,7 @@ ReplicatedAppend Log::append_replicated(Bytes batches, int32_t max_leader_epoch,
   ReplicatedAppend result;
   if (!parts_->begin_append()) return {.error = proto::ErrorCode::kKafkaStorageError};
   parts_->epochs.follow();
+  parts_->sync.journal().load.has_bulk = true;
   proto::BatchIterator each(batches);
   while (const std::optional<proto::BatchView> batch = each.next()) {
     if (batch->partition_leader_epoch() > max_leader_epoch) return result;

@@ -4,7 +4,10 @@
 #include <cerrno>
 #include <utility>
 
+#include "storage/file/directory_work.h"
+#include "storage/file/lookup_files.h"
 #include "storage/file/open_file.h"
+#include "storage/file/tail_reserve.h"
 #include "storage/log/write/append_queue.h"
 #include "storage/log/write/catch_up.h"
 #include "storage/log/write/sync_queue.h"
@@ -18,6 +21,10 @@ constexpr uint32_t kTailBytes = uint32_t{128} << 10;
 // A log that could not use its tail writes directly for this long.
 constexpr uint64_t kTailPauseNs = 1'000'000'000;
 
+// Another process may take what a tail has freed of the reserve. The rest belongs to the other tails, so one that is
+// stuck gets no more.
+constexpr int kMaxSpendsPerTail = 2;
+
 Segment& segment_of_tail(const Log::Parts& log) { return log.segments.holding(log.offsets.file_end().segment_base); }
 
 // The batch after a tail waits for a file thread, so a log does not alternate between the two ways.
@@ -30,11 +37,26 @@ bool may_join(Log::Parts& log, uint64_t bytes) {
   const uint64_t size = log.active().written() - log.active().file_end();
   // The metadata of tiered topics may use the disk's reserve, which no tail does.
   return size + bytes <= uint64_t{4} * kTailBytes && log.storage.tail_budget->has_room(bytes) &&
-         !log.home->short_of_space() && !is_catching_up(log) && !log.directory->contains("/__remote_log_metadata-") &&
-         log.sync.directory()->journal->expects(log, bytes);
+         log.home->tail_reserve->has_room(bytes) && !log.home->short_of_space() && !is_catching_up(log) &&
+         !log.directory->contains("/__remote_log_metadata-") && log.sync.directory()->journal->expects(log, bytes);
 }
 
 }  // namespace
+
+void grow_tail_reserve(Log::Parts& log) {
+  const std::shared_ptr<TailReserve>& reserve = log.home->tail_reserve;
+  const uint64_t budget_bytes = log.storage.tail_budget->limit;
+  if (budget_bytes == 0 || !reserve->claim_growth(log.storage.loop.now_ns()) || log.home->short_of_space()) return;
+  const auto grow = [reserve, budget_bytes](FileSystem& files) {
+    reserve->grow(files, budget_bytes);
+    return Status();
+  };
+  const std::string queue = log.sync.directory()->path + "/.tails";
+  DirectoryWork& jobs = log.storage.files->work();
+  if (jobs.busy(queue)) return;
+  jobs.run(queue, nullptr, grow, nullptr);
+  jobs.prioritize(queue);
+}
 
 bool join_tail(Log::Parts& log, const PendingWrite& batches) {
   if (!log.config.synced() || !log.sync.directory()->journal) return false;
@@ -43,7 +65,8 @@ bool join_tail(Log::Parts& log, const PendingWrite& batches) {
   Segment& active = log.active();
   if (!log.has_tail()) {
     log.access.begin(Activity::kTail);
-    active.set_tail(std::make_shared<FileTail>(log.storage.tail_budget, active.written()));
+    FileTail::Memory memory{log.storage.tail_blocks, log.storage.tail_budget, log.home->tail_reserve->tails()};
+    active.set_tail(std::make_shared<FileTail>(std::move(memory), active.written()));
     log.tail.due_bytes = (kTailBytes / 2) + (log.storage.loop.io().random() % kTailBytes);
   }
   active.tail()->append(batches.pieces);
@@ -104,10 +127,18 @@ TailWrite::TailWrite(Log::Parts& log, bool starts_writeback)
       end_{log.offsets.written_end().offset, log.offsets.file_end().segment_base, tail_->end()},
       path_(segment_of_tail(log).path(kLogSuffix)),
       home_(log.home),
-      starts_writeback_(starts_writeback) {}
+      starts_writeback_(starts_writeback),
+      max_spends_(log.tail.stuck ? 0 : kMaxSpendsPerTail) {}
 
+// While the directory is short of space, what is free belongs to the operations that free more.
 Status TailWrite::perform(FileSystem& files) {
-  return outcome_ = home_->short_of_space() ? sys_error(ENOSPC) : write(files);
+  outcome_ = home_->short_of_space() ? sys_error(ENOSPC) : write(files);
+  for (int spent = 0; spent < max_spends_ && !outcome_ && !writeback_failed_; ++spent) {
+    const bool lacks_space = outcome_.error().code == ENOSPC || outcome_.error().code == EDQUOT;
+    if (!lacks_space || !home_->tail_reserve->spend(files, end_.position - position_)) break;
+    outcome_ = write(files);
+  }
+  return outcome_;
 }
 
 // What a failed write has left in the file stays, because the next one writes the same bytes there.

@@ -21,6 +21,8 @@
 
 namespace pelton::storage {
 
+// Lets the TailReserve of the log's directory grow in the background, if that is due.
+void grow_tail_reserve(Log::Parts& log);
 // Adds the oldest queued batches to the tail, and returns true, unless they have to be written to the file.
 bool join_tail(Log::Parts& log, const PendingWrite& batches);
 
@@ -54,6 +56,7 @@ class TailWrite {
   std::string path_;
   const LogHome* home_;
   bool starts_writeback_;
+  int max_spends_;
   bool writeback_failed_ = false;
   uint32_t calls_ = 0;
   Status outcome_ = sys_error(ENOMEM);  // This is the result if the task does not run.

@@ -1,21 +1,24 @@
 #include "storage/log/write/sync_queue.h"
 
 #include <algorithm>
+#include <ranges>
 #include <tuple>
 #include <utility>
 
 #include "storage/file/drain.h"
 #include "storage/file/lookup_files.h"
+#include "storage/file/shared_sync.h"
 #include "storage/file/write_budget.h"
 #include "storage/format/checkpoint.h"
 #include "storage/journal/shared_journal.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/write/append_queue.h"
+#include "storage/log/write/busy_commits.h"
 #include "storage/log/write/catch_up.h"
 #include "storage/log/write/cut_barrier.h"
+#include "storage/log/write/group_writeback.h"
 #include "storage/log/write/log_tail.h"
 #include "storage/log/write/resume_points.h"
-#include "storage/log/write/sync_batch.h"
 #include "storage/log/write/write_gate.h"
 #include "storage/log/write/writeback.h"
 
@@ -25,6 +28,9 @@ namespace {
 // These limits apply to one log directory.
 constexpr size_t kMinRunning = 4;
 constexpr size_t kMaxRunning = 12;
+constexpr size_t kMaxWritebacks = 32;
+// Only a group whose writeback hangs needs more than two. Beyond this number, logs are synced without one.
+constexpr size_t kMaxGroups = 4;
 constexpr uint64_t kLongSyncBytes = uint64_t{32} << 20;
 // Two awaited writes within this time make a disk paced.
 constexpr uint64_t kSteadyWritesNs = 1'000'000'000;
@@ -58,6 +64,29 @@ bool lacks_durability(const Log::Parts& log) {
   return log.sync.journal().goal > later_of(log.sync.end(), log.sync.journal().staged).offset;
 }
 
+// Batches with acks=1 have to reach the file at once, and the next ones probably will too.
+bool may_hold_writes(const Log::Parts& log) {
+  return log.config.synced() && !is_catching_up(log) && log.tail.goal <= log.sync.end().offset;
+}
+
+size_t count_up_to(const SyncList& logs, size_t most) {
+  return std::ranges::distance(logs | std::views::take(most));
+}
+
+// Returns whether more logs wait than can be synced in parallel, or enough for a shared sync.
+bool is_long(const SyncList& logs, const DirectorySync& within) {
+  const size_t count = count_up_to(logs, kMaxRunning + 1);
+  return count > kMaxRunning || (within.shared && within.shared->may_replace(count));
+}
+
+// Returns null if all groups are in use.
+GroupWriteback* free_group(DirectorySync& within) {
+  const auto found = std::ranges::find(within.groups, false, &GroupWriteback::running);
+  if (found != within.groups.end()) return found->get();
+  if (within.groups.size() == kMaxGroups) return nullptr;
+  return within.groups.emplace_back(std::make_unique<GroupWriteback>(within)).get();
+}
+
 // The files that the log had when the sync started are durable, and so are their names.
 void note_files_durable(Log::Parts& log, const LogPosition& covers) {
   for (auto& segment : log.segments) {
@@ -72,7 +101,10 @@ FileSync::FileSync(SyncQueue& queue_)
     : queue(queue_), op(Completion::bind<&FileSync::on_done>(this)) {}
 
 DirectorySync::DirectorySync(SyncQueue& queue_, std::string path_)
-    : queue(queue_), path(std::move(path_)), op(Completion::bind<&DirectorySync::on_done>(this)) {}
+    : queue(queue_),
+      path(std::move(path_)),
+      op(Completion::bind<&DirectorySync::on_done>(this)),
+      busy(std::make_unique<BusyCommits>(*this)) {}
 
 DirectorySync::~DirectorySync() = default;
 
@@ -96,7 +128,7 @@ bool SyncQueue::busy() const {
   bool running = !running_file_syncs_.empty();
   for (const auto& directory : directories_) {
     running |= directory->running || (directory->journal && directory->journal->busy());
-    running |= directory->batch->in_flight();
+    running |= std::ranges::any_of(directory->groups, &GroupWriteback::running);
     running |= directory->writeback && directory->writeback->running();
     running |= directory->catch_up && directory->catch_up->running();
     running |= directory->marks && directory->marks->writing();
@@ -106,7 +138,7 @@ bool SyncQueue::busy() const {
 
 bool SyncQueue::idle() const {
   auto is_idle = [](const auto& each) {
-    if (each->batch->running() || !each->bulk.empty()) return false;
+    if (each->busy->has_waiting_logs() || !each->bulk.empty()) return false;
     return each->wanted.empty() && (!each->journal || each->journal->idle()) && (!each->cuts || each->cuts->idle());
   };
   return postponed_.empty() && unreported_.empty() && !busy() && std::ranges::all_of(directories_, is_idle);
@@ -120,7 +152,6 @@ Result<DirectorySync*> SyncQueue::directory(const std::string& path) {
   if (!fd) return std::unexpected(fd.error());
   directories_.push_back(std::make_unique<DirectorySync>(*this, path));
   directories_.back()->directory = *fd;
-  directories_.back()->batch = std::make_unique<SyncBatch>(*directories_.back());
   jobs_.watch(path, directories_.back()->watch);
   // Every write to such a file system waits for its server.
   if (io_.files().space(path).value_or(FileSystemSpace{}).write_through)
@@ -140,7 +171,9 @@ void SyncQueue::want(Log::Parts& log, int64_t offset) {
   bool& queued_as_bulk = log.sync.journal().queued_as_bulk;
   if (queued_as_bulk && !is_bulk(log)) log.ListHook<SyncTag>::unlink();
   if (log.ListHook<SyncTag>::is_linked()) return;
-  queued_as_bulk = is_bulk(log) && log.home->scheduler->write_budget().is_saturated();
+  const bool is_busy = lacks_durability(log) && may_hold_writes(log) && CommitMeter::uses_groups(log);
+  queued_as_bulk = !is_busy && is_bulk(log) && log.home->scheduler->write_budget().is_saturated();
+  if (is_busy) return log.sync.directory()->busy->add(log);
   (queued_as_bulk ? log.sync.directory()->bulk : log.sync.directory()->wanted).push_back(log);
 }
 
@@ -219,9 +252,10 @@ void SyncQueue::note_written(Log::Parts& log, std::span<const iovec> batches, ui
     if (is_catching_up(log)) return;  // The journal would grow for a shard on which no client waits yet.
     auto shared = journal_groups_ ? journal_groups_->journal(shard_->id(), within.path)
                                   : std::make_shared<SharedJournal>(within.path, journal_options_, 1);
-    within.journal = std::make_unique<Journal>(loop_, unsynced_, within, counters_, log.storage.tail_budget->limit,
-                                               std::move(shared), shard_, log.home->scheduler);
+    within.journal = std::make_unique<Journal>(loop_, unsynced_, within, counters_, std::move(shared), shard_,
+                                               log.home->scheduler);
   }
+  grow_tail_reserve(log);
   within.journal->add(log, batches, bytes);
 }
 
@@ -269,9 +303,9 @@ std::vector<SyncPath> SyncQueue::take_unsynced_paths(Log::Parts& log) {
   return unsynced_.take(*log.directory);
 }
 
-// Only the end of one of its own syncs wakes a shard, so it may always have one. A sync that hangs holds up no other.
-bool SyncQueue::must_wait(const DirectorySync& within) const {
-  return within.file_syncs > 0 && within.disk && within.disk->is_occupied(loop_.now_ns()) &&
+// A sync that hangs holds up no other.
+bool SyncQueue::is_occupied(const DirectorySync& within, uint64_t limits) const {
+  return within.disk && within.disk->is_occupied(loop_.now_ns(), limits) &&
          !within.health->has_stopped(patience::kPromptly, loop_.now_ns());
 }
 
@@ -279,58 +313,123 @@ bool SyncQueue::must_wait(const DirectorySync& within) const {
 void SyncQueue::start() {
   if (std::exchange(starting_, true)) return;
   // An observer may also add a directory, or queue a log in one that has been served already.
-  for (size_t served = 0; served < directories_.size();) {
-    DirectorySync& within = *directories_[served];
-    const size_t limit = std::clamp(max_open_files_ / 4 / directories_.size(), kMinRunning, kMaxRunning);
-    const bool has_small = !within.batch->claim_queue() && !within.wanted.empty();
-    bool has_log = has_small || !within.bulk.empty();
-    if (has_log && must_wait(within)) {
-      has_log = false;
-      if (!retry_.active()) loop_.timers().start(retry_, loop_.now_ns() + kPostponeNs);
-    }
-    if (within.file_syncs < limit && (has_log || !within.waiters.empty())) {
-      start_next(within, has_small);
-      served = 0;
-    } else {
-      ++served;
-    }
-  }
+  for (size_t served = 0; served < directories_.size();) served = start_next(*directories_[served]) ? 0 : served + 1;
   for (auto& directory : directories_) {
     if (!directory->running && !directory->waiting.empty()) start_directory_sync(*directory);
     if (directory->journal) directory->journal->note_progress();
+    directory->busy->consider();
   }
   starting_ = false;
 }
 
-void SyncQueue::start_next(DirectorySync& within, bool has_small) {
-  if (!within.waiters.empty()) {
-    SyncWaiter& waiter = within.waiters.front();
-    within.waiters.pop_front();
-    return start_waiter(waiter);
+// Returns whether it has taken anything from a queue.
+bool SyncQueue::start_next(DirectorySync& within) {
+  const size_t limit = std::clamp(max_open_files_ / 4 / directories_.size(), kMinRunning, kMaxRunning);
+  const bool has_slot = within.file_syncs < limit;
+  if (has_slot && !within.waiters.empty()) {
+    FileSync& sync = take_sync(within);
+    sync.waiter.splice(sync.waiter.end(), within.waiters, within.waiters.begin());
+    sync.paths = sync.waiter.front().paths;
+    begin(sync);
+    return true;
   }
-  const bool takes_bulk = !within.bulk.empty() && (!has_small || within.bulk_is_next);
+  if (!within.ready.empty()) {
+    if (has_slot) begin(within.ready.front());
+    return has_slot;
+  }
+  if (within.wanted.empty() && within.bulk.empty()) return false;
+  // Only the end of one of its own syncs wakes a shard, so it may always have one.
+  if (within.file_syncs > 0 && is_occupied(within)) {
+    if (!retry_.active()) loop_.timers().start(retry_, loop_.now_ns() + kPostponeNs);
+    return false;
+  }
+  const bool takes_bulk = !within.bulk.empty() && (within.wanted.empty() || within.bulk_is_next);
+  SyncList& logs = takes_bulk ? within.bulk : within.wanted;
+  // Each further wave of separate syncs would need another commit of the file system.
+  const bool as_group = !takes_bulk && is_long(logs, within);
+  if (as_group ? std::ranges::any_of(within.groups, &GroupWriteback::holds_syncs) : !has_slot) return false;
   within.bulk_is_next = !takes_bulk;
-  Log::Parts& log = (takes_bulk ? within.bulk : within.wanted).front();
-  log.ListHook<SyncTag>::unlink();
-  start_log(log);
+  if (as_group) {
+    start_group(within, logs);
+    return true;
+  }
+  Log::Parts& log = logs.front();
+  logs.pop_front();
+  if (!is_due(log)) return true;
+  FileSync& sync = plan(log);
+  sync.in_flight.begin(*within.disk, within.disk->sync_cost_ns(unwritten_bytes(log, sync.covers)));
+  begin(sync);
+  return true;
 }
 
-FileSync& SyncQueue::take_slot(DirectorySync& within) {
+// Takes at least one log, and more while the disk has time for them. Returns the number of syncs.
+size_t SyncQueue::start_group(DirectorySync& within, SyncList& logs, uint64_t commit) {
+  GroupWriteback* group = free_group(within);
+  // Syncs of busy logs end together, so half of their time is in flight on average.
+  const uint64_t limits = commit != 0 ? 2 : 1;
+  bool has_clients = false;
+  size_t syncs = 0;
+  while (!logs.empty() && syncs < GroupWriteback::kMaxLogs && (syncs == 0 || !is_occupied(within, limits))) {
+    Log::Parts& log = logs.front();
+    logs.pop_front();
+    if (!is_due(log)) continue;
+    FileSync& sync = plan(log);
+    ++syncs;
+    // The operations of a group overlap with its bytes.
+    const uint64_t bytes_ns = within.disk->write_budget().time_for(unwritten_bytes(log, sync.covers));
+    sync.in_flight.begin(*within.disk, std::max(within.disk->sync_cost_ns(0), bytes_ns));
+    sync.commit = commit;
+    sync.group_began_ns = io_.now_ns();
+    has_clients = has_clients || is_awaited(sync);
+    sync.holds_writes = is_awaited(sync) && may_hold_writes(log);
+    if (sync.holds_writes) loop_.timers().start(sync.hold_limit, loop_.now_ns() + kMaxCommitDelayNs);
+    group != nullptr ? group->add(sync) : within.ready.push_back(sync);
+  }
+  if (group == nullptr || syncs == 0) return syncs;
+  const bool may_share = !has_clients && within.shared && GroupWriteback::takes_bursts(*within.disk);
+  group->start({.joins_shards = commit != 0,
+                .max_open_files = std::clamp(max_open_files_ / 8 / directories_.size(), kMinRunning, kMaxWritebacks),
+                .may_share = may_share,
+                .queued_logs = may_share ? count_up_to(logs, GroupWriteback::kMaxQueuedLogs) : 0});
+  return syncs;
+}
+
+bool SyncQueue::holds_writes(const Log::Parts& log) {
+  return log.sync.plan() != nullptr && log.sync.plan()->holds_writes &&
+         log.tail.goal <= log.offsets.written_end().offset;
+}
+
+void SyncQueue::release_writes() {
+  for (const std::unique_ptr<FileSync>& sync : running_file_syncs_) sync->release_writes();
+}
+
+void FileSync::release_writes() {
+  if (!std::exchange(holds_writes, false)) return;
+  queue.loop_.timers().cancel(hold_limit);
+  if (log != nullptr && log->pending) log->storage.appends->mark_dirty(*log);
+}
+
+FileSync& SyncQueue::take_sync(DirectorySync& within) {
   if (idle_file_syncs_.empty()) idle_file_syncs_.push_back(std::make_unique<FileSync>(*this));
   running_file_syncs_.push_back(std::move(idle_file_syncs_.back()));
   idle_file_syncs_.pop_back();
   FileSync& sync = *running_file_syncs_.back();
   sync.within = &within;
-  ++within.file_syncs;
   return sync;
 }
 
-void SyncQueue::release_slot(FileSync& sync) {
+void SyncQueue::release_sync(FileSync& sync) {
+  sync.release_writes();
+  sync.within->busy->on_sync_ended(sync);
   if (sync.log != nullptr) std::exchange(sync.log, nullptr)->sync.detach_plan();
   sync.waiter.clear();
   sync.paths.clear();
   sync.next_path = 0;
   sync.inode_loaded = false;
+  sync.group_began_ns.reset();
+  sync.commit = 0;
+  sync.writeback_result = 0;
+  sync.is_shared = false;
   sync.operation.drop();
   sync.in_flight.end();
   --sync.within->file_syncs;
@@ -341,11 +440,7 @@ void SyncQueue::release_slot(FileSync& sync) {
 
 // Updates the goal of a log that leaves the queue, and returns whether it needs a sync.
 bool SyncQueue::is_due(Log::Parts& log) {
-  if (lacks_durability(log)) {
-    log.sync.raise_goal(log.sync.journal().goal);
-    uint64_t bytes = log.segments.bytes_between(log.sync.durable_end(), log.offsets.written_end());
-    log.sync.journal().writes_bulk = bytes > Journal::bulk_bytes(*log.home->scheduler);
-  }
+  if (lacks_durability(log)) log.sync.raise_goal(log.sync.journal().goal);
   if (!log.access.may(Activity::kBookkeeping)) return false;
   want_in_file(log, log.sync.goal());
   const LogPosition& file_end = log.offsets.file_end();
@@ -353,24 +448,14 @@ bool SyncQueue::is_due(Log::Parts& log) {
   return has_new_files(log) && file_end.segment_base == log.active().base_offset();
 }
 
-// Returns whether the sync covers records that a client waits for, unlike that of a checkpoint or a catch-up.
 bool SyncQueue::is_awaited(const SyncPlan& sync) {
   const Log::Parts* log = sync.log;
   return log != nullptr && log->config.synced() && !is_catching_up(*log) &&
          sync.covers.offset > log->sync.journal().staged.offset;
 }
 
-void SyncQueue::start_log(Log::Parts& log) {
-  if (!is_due(log)) return;
-  FileSync& sync = take_slot(*log.sync.directory());
-  plan(log, sync, /*due=*/true);
-  DiskScheduler& disk = *sync.within->disk;
-  sync.in_flight.begin(disk, disk.sync_cost_ns(unwritten_bytes(log, sync.covers)));
-  step(sync);
-}
-
-// A sync that is not due is dropped if it is withdrawn, so its records still count for flush.messages.
-void SyncQueue::plan(Log::Parts& log, SyncPlan& sync, bool due) {
+FileSync& SyncQueue::plan(Log::Parts& log) {
+  FileSync& sync = take_sync(*log.sync.directory());
   if (!log.sync.directory()->disk) log.sync.directory()->disk = log.home->scheduler;
   if (has_new_files(log)) {
     unsynced_.add({.path = *log.directory, .is_directory = true});
@@ -384,19 +469,18 @@ void SyncQueue::plan(Log::Parts& log, SyncPlan& sync, bool due) {
   sync.last_segment = sync.covers.offset > active ? active : active - 1;
   sync.log = &log;
   log.sync.attach_plan(sync);
-  log.sync.start(sync.covers, closed_only || !due || log.has_tail());
+  log.sync.start(sync.covers, closed_only || log.has_tail());
+  return sync;
 }
 
-void SyncQueue::withdraw(const SyncPlan& sync) {
-  for (const SyncPath& each : sync.paths) unsynced_.add(each);
-  sync.log->sync.finish();
-}
-
-void SyncQueue::start_waiter(SyncWaiter& waiter) {
-  FileSync& sync = take_slot(*waiter.within);
-  sync.waiter.push_back(waiter);
-  sync.paths = waiter.paths;
-  step(sync);
+void SyncQueue::begin(FileSync& sync) {
+  sync.unlink();
+  ++sync.within->file_syncs;
+  if (sync.is_shared) {
+    sync.next_segment = sync.last_segment + 1;
+    sync.next_path = sync.paths.size();
+  }
+  sync.writeback_result < 0 ? end(sync, sync.writeback_result) : step(sync);
 }
 
 void SyncQueue::step(FileSync& sync) {
@@ -481,7 +565,7 @@ void FileSync::on_done(int32_t result) {
     if (result < 0 && synced.is_directory) queue.unsynced_.note_failed_sync(synced.path, result);
   } else {
     pin.reset();
-    const uint64_t took_ns = queue.io_.now_ns() - operation.started_ns();
+    const uint64_t took_ns = queue.io_.now_ns() - group_began_ns.value_or(operation.started_ns());
     queue.counters_.sync_times.add(took_ns);
     if (SyncQueue::is_awaited(*this)) within->disk->note_client_sync(took_ns, queue.io_.now_ns());
   }
@@ -496,11 +580,12 @@ void FileSync::on_done(int32_t result) {
 
 void SyncQueue::postpone(FileSync& sync) {
   if (sync.log != nullptr) {
-    withdraw(sync);
+    for (const SyncPath& each : sync.paths) unsynced_.add(each);
+    sync.log->sync.finish();
     postponed_.push_back(*sync.log);
   }
   postponed_waiters_.splice(postponed_waiters_.end(), sync.waiter);
-  release_slot(sync);
+  release_sync(sync);
   if (!retry_.active()) loop_.timers().start(retry_, loop_.now_ns() + kPostponeNs);
 }
 
@@ -523,7 +608,7 @@ void SyncQueue::end(FileSync& sync, int32_t result) {
   SyncWaiter* waiter = sync.waiter.empty() ? nullptr : &sync.waiter.front();
   LogPosition covers = sync.covers;
   bool new_files = !sync.paths.empty();
-  release_slot(sync);
+  release_sync(sync);
   if (waiter != nullptr) return waiter->done(waiter->owner, result);
   if (log == nullptr) return;
   if (result < 0) return finish(*log, result);
@@ -617,6 +702,11 @@ void SyncQueue::finish(Log::Parts& log, int32_t result) {
 void SyncQueue::note_durable(Log::Parts& log) {
   WriteGate::recount(log);
   if (!log.ListHook<DurableTag>::is_linked()) unreported_.push_back(log);
+}
+
+void SyncQueue::note_shared_sync(uint64_t took_ns) {
+  ++counters_.file_system_syncs;
+  counters_.file_system_sync_times.add(took_ns);
 }
 
 void SyncQueue::report_durable() {

@@ -1,6 +1,8 @@
 // SyncQueue: brings written bytes of one shard's logs to stable storage, off the shard's path.
 //
-// Every file gets its own fdatasync and every directory its own fsync, unless many logs wait at once (sync_batch.h).
+// Every file gets its own fdatasync and every directory its own fsync. If many logs wait at once, or if busy logs have
+// left the journal (busy_commits.h), a group of them is written back first, or shares a sync (group_writeback.h).
+//
 // A log has at most one sync in flight, which covers the writes that had returned when it started. Usually that
 // is one fdatasync of the active segment. The first sync of a new log, and the first after a roll, go on to the other
 // files that have changed and to the partition directory. A new log finally waits for an fsync of the log directory.
@@ -35,14 +37,16 @@
 #include "storage/format/durable_marks.h"
 #include "storage/journal/journal_groups.h"
 #include "storage/log/core/log.h"
+#include "storage/log/write/commit_meter.h"
 #include "storage/log/write/journal.h"
 
 namespace pelton::storage {
 
+class BusyCommits;
 class CutBarrier;
+class GroupWriteback;
 class LookupFiles;
 class ResumePoints;
-class SyncBatch;
 class SyncQueue;
 class WriteGate;
 class Writeback;
@@ -52,6 +56,9 @@ struct DurableTag;
 struct ResumePointsTag;
 struct SyncTag;
 using SyncList = IntrusiveList<Log::Parts, SyncTag>;
+
+// The writeback of a group keeps no sync waiting for longer than this, and a commit no write.
+inline constexpr uint64_t kMaxCommitDelayNs = 100'000'000;
 
 // Waits for a sync of `paths` that starts after want(). A path that no longer exists is skipped. `done` is called once,
 // with 0 or a negative errno. The waiter unlinks itself when it is destroyed.
@@ -72,11 +79,13 @@ struct SyncPlan {
   int64_t next_segment = 0;  // The segments with base offsets from here to last_segment are still to be synced.
   int64_t last_segment = -1;
   std::vector<SyncPath> paths;
+  bool holds_writes = false;  // The log's next batches stay in its queue.
 };
 
 // The sync of one log or one waiter. It syncs the log's segments and then `paths`, one at a time.
-struct FileSync : SyncPlan {
+struct FileSync : SyncPlan, ListHook<> {
   explicit FileSync(SyncQueue& queue);
+  void release_writes();
   void on_done(int32_t result);
   int32_t load_inode(FileSystem& files);
   void on_inode_loaded(int32_t result);
@@ -90,6 +99,13 @@ struct FileSync : SyncPlan {
   DiskWatch::Operation operation;
   DiskScheduler::Sync in_flight;
   Op op;
+
+  // These concern a member of a group.
+  std::optional<uint64_t> group_began_ns;
+  uint64_t commit = 0;  // It is the number of a commit of BusyCommits, or 0.
+  int32_t writeback_result = 0;
+  bool is_shared = false;  // A SharedSync has made all its files durable.
+  Timer hold_limit = Timer::bind<&FileSync::release_writes>(this);
 
   SyncPath cold;  // The task brings this path into memory, so that the shard can open it without the disk.
   bool inode_loaded = false;
@@ -121,10 +137,14 @@ struct DirectorySync {
   SyncList bulk;        // These do too, but only for large requests. The two lists take turns.
   bool bulk_is_next = false;
   SyncWaiters waiters;  // They go before the logs.
-  size_t file_syncs = 0;
+  IntrusiveList<FileSync> ready;  // Their group has been written back. They come next.
+  size_t file_syncs = 0;          // This many have started.
+
+  CommitMeter meter;
+  const std::unique_ptr<BusyCommits> busy;
+  std::vector<std::unique_ptr<GroupWriteback>> groups;
 
   std::shared_ptr<SharedSync> shared;  // The log directory sets it before the first log uses this object.
-  std::unique_ptr<SyncBatch> batch;
   std::unique_ptr<CutBarrier> cuts;  // It is null until a log is truncated.
 
   IntrusiveList<ResumePoints, ResumePointsTag> resume_points;  // Only the first one is saving its point.
@@ -145,6 +165,13 @@ class SyncQueue {
 
   // Returns whether all batches that still need an entry or a sync are from large requests.
   static bool is_bulk(const Log::Parts& log);
+
+  // Returns whether the sync covers records that a client waits for, unlike that of a checkpoint or a catch-up.
+  static bool is_awaited(const SyncPlan& sync);
+  // Returns whether the log's queued batches have to wait for its sync, whose end marks it as dirty.
+  static bool holds_writes(const Log::Parts& log);
+  // Ends that wait for all logs.
+  void release_writes();
 
   // What logs in this data directory share. Opened when first asked for, kept open: the kernel reports
   // write-back errors since then.
@@ -190,6 +217,8 @@ class SyncQueue {
   // notifies the observers within the work budget. An observer may destroy any log.
   void note_durable(Log::Parts& log);
   void report_durable();
+  // Counts a SharedSync for the metrics.
+  void note_shared_sync(uint64_t took_ns);
   // No sync is in flight, and none waits for one.
   bool idle() const;
   // The log is being destroyed.
@@ -198,24 +227,23 @@ class SyncQueue {
   std::vector<SyncPath> take_unsynced_paths(Log::Parts& log);
 
  private:
-  friend class SyncBatch;
+  friend class BusyCommits;
+  friend class GroupWriteback;
   friend class Writeback;
   friend struct FileSync;
   friend struct DirectorySync;
 
-  FileSync& take_slot(DirectorySync& within);
-  void release_slot(FileSync& sync);
+  FileSync& take_sync(DirectorySync& within);
+  void release_sync(FileSync& sync);
   void pace_writes(Log::Parts& log);
   void pursue_goal(Log::Parts& log);
-  [[nodiscard]] bool must_wait(const DirectorySync& within) const;
-  void start_next(DirectorySync& within, bool has_small);
+  [[nodiscard]] bool is_occupied(const DirectorySync& within, uint64_t limits = 1) const;
+  bool start_next(DirectorySync& within);
+  size_t start_group(DirectorySync& within, SyncList& logs, uint64_t commit = 0);
   static bool is_due(Log::Parts& log);
-  static bool is_awaited(const SyncPlan& sync);
-  void plan(Log::Parts& log, SyncPlan& sync, bool due);
-  void withdraw(const SyncPlan& sync);
+  FileSync& plan(Log::Parts& log);
   static bool note_synced(Log::Parts& log, const LogPosition& covers, bool new_files);
-  void start_log(Log::Parts& log);
-  void start_waiter(SyncWaiter& waiter);
+  void begin(FileSync& sync);
   void step(FileSync& sync);
   // These three return whether they have started an operation.
   bool load_if_cold(FileSync& sync, const SyncPath& path);

@@ -8,10 +8,15 @@
 #include "reactor/base/duration.h"
 #include "reactor/base/log.h"
 #include "storage/file/drain.h"
-#include "storage/log/write/sync_batch.h"
 #include "storage/log/write/sync_queue.h"
 
 namespace pelton::storage {
+namespace {
+
+// The shard lists the directories of these files in one step.
+constexpr size_t kMaxFilesPerSync = 2048;
+
+}  // namespace
 
 UnlinkQueue::UnlinkQueue(Loop& loop, SyncQueue& syncs, DirectoryWork& work, std::string log_directory)
     : loop_(loop),
@@ -103,7 +108,7 @@ void UnlinkQueue::collect_due() {
 // Files that are due together need one sync, for which the shard lists their directories.
 void UnlinkQueue::take_due() {
   current_ = std::move(due_.front());
-  for (due_.pop_front(); !due_.empty() && current_.files.size() < SyncBatch::kMaxLogs; due_.pop_front()) {
+  for (due_.pop_front(); !due_.empty() && current_.files.size() < kMaxFilesPerSync; due_.pop_front()) {
     Doomed& next = due_.front();
     const bool files_alone = current_.directories.empty() && next.directories.empty();
     if (!files_alone || next.renamed_in != current_.renamed_in) return;

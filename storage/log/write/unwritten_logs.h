@@ -22,6 +22,8 @@ class UnwrittenLogs {
 
   // Returns whether the disk has written nothing for longer than its backlog explains.
   [[nodiscard]] bool is_disk_hung() const;
+  // Returns the sum over the logs that are not stuck.
+  [[nodiscard]] uint64_t bytes() const { return bytes_; }
   static bool is_stuck(const UnwrittenShare& share) { return share.bytes > 0 && !share.is_linked(); }
   // A decrease counts as progress of the disk if `written` is true.
   void set(UnwrittenShare& share, uint64_t bytes, bool written);

@@ -41,8 +41,12 @@ uint64_t unwritten_bytes_of(const Log::Parts& log) {
 
 }  // namespace
 
-WriteGate::WriteGate(Loop& loop, std::shared_ptr<DiskScheduler> disk, const DiskHealth& health, WriteClass kind)
-    : loop_(loop), disk_(std::move(disk)), kind_(kind), logs_(loop, disk_->write_budget(), health, kind) {}
+WriteGate::WriteGate(Loop& loop, std::shared_ptr<DiskScheduler> disk, DirectorySync& within, WriteClass kind)
+    : loop_(loop),
+      disk_(std::move(disk)),
+      meter_(within.meter),
+      kind_(kind),
+      logs_(loop, disk_->write_budget(), *within.health, kind) {}
 
 WriteGate::~WriteGate() { return_ticket(); }
 
@@ -58,33 +62,39 @@ WriteGate* WriteGate::find(Log::Parts& log, WriteClass kind) {
     return nullptr;
   }
   std::unique_ptr<WriteGate>& gate = within->gates[std::to_underlying(kind)];
-  if (!gate) gate = std::make_unique<WriteGate>(log.storage.loop, log.home->scheduler, *within->health, kind);
+  if (!gate) gate = std::make_unique<WriteGate>(log.storage.loop, log.home->scheduler, *within, kind);
   return gate.get();
+}
+
+void WriteGate::set_unwritten(Log::Parts& log, uint64_t bytes, bool written) {
+  logs_.set(log.unwritten, bytes, written);
+  if (kind_ == WriteClass::kLive) meter_.set_waiting(logs_.bytes(), loop_.now_ns());
 }
 
 void WriteGate::count_append(Log::Parts& log, uint64_t bytes) {
   if (!log.config.synced()) return;
   UnwrittenShare& share = log.unwritten;
   if (share.gate == nullptr) share.gate = find(log, class_of(log));
-  if (share.gate != nullptr) share.gate->logs_.set(share, share.bytes + bytes, /*written=*/false);
+  if (share.gate == nullptr) return;
+  share.gate->set_unwritten(log, share.bytes + bytes, /*written=*/false);
+  if (!is_catching_up(log)) share.gate->meter_.note_append(log, bytes);
 }
 
 // A log moves to the other gate when it begins or ceases to be a copy.
 void WriteGate::recount(Log::Parts& log) {
   const uint64_t bytes = unwritten_bytes_of(log);
   UnwrittenShare& share = log.unwritten;
-  if (bytes < share.bytes) share.gate->logs_.set(share, bytes, /*written=*/true);
+  if (bytes < share.bytes) share.gate->set_unwritten(log, bytes, /*written=*/true);
   WriteGate* gate = bytes > 0 ? find(log, class_of(log)) : nullptr;
   if (gate != share.gate) forget(log);
   share.gate = gate;
   // count_append() has not seen these bytes, so they are from before the topic became synced.
   if (bytes > share.bytes && log.config.synced()) share.may_be_clean = true;
-  if (gate != nullptr) gate->logs_.set(share, bytes, /*written=*/false);
+  if (gate != nullptr) gate->set_unwritten(log, bytes, /*written=*/false);
 }
 
 void WriteGate::forget(Log::Parts& log) {
-  if (WriteGate* gate = std::exchange(log.unwritten.gate, nullptr))
-    gate->logs_.set(log.unwritten, 0, /*written=*/false);
+  if (WriteGate* gate = std::exchange(log.unwritten.gate, nullptr)) gate->set_unwritten(log, 0, /*written=*/false);
 }
 
 bool WriteGate::has_room(uint64_t bytes, uint64_t ticket) const {

@@ -24,6 +24,9 @@
 
 namespace pelton::storage {
 
+class CommitMeter;
+struct DirectorySync;
+
 class WriteGate {
  public:
   // It leaves the queue when it is destroyed or unlinked.
@@ -39,7 +42,7 @@ class WriteGate {
     uint64_t bytes_ = 0;
   };
 
-  WriteGate(Loop& loop, std::shared_ptr<DiskScheduler> disk, const DiskHealth& health, WriteClass kind);
+  WriteGate(Loop& loop, std::shared_ptr<DiskScheduler> disk, DirectorySync& within, WriteClass kind);
   ~WriteGate();
   WriteGate(const WriteGate&) = delete;
   WriteGate& operator=(const WriteGate&) = delete;
@@ -70,6 +73,7 @@ class WriteGate {
   };
 
   static WriteGate* find(Log::Parts& log, WriteClass kind);
+  void set_unwritten(Log::Parts& log, uint64_t bytes, bool written);
   [[nodiscard]] WriteBudget& budget() const { return disk_->write_budget(); }
   [[nodiscard]] bool has_room(uint64_t bytes, uint64_t ticket = UINT64_MAX) const;
   [[nodiscard]] uint64_t allowance() const;
@@ -81,6 +85,7 @@ class WriteGate {
 
   Loop& loop_;
   const std::shared_ptr<DiskScheduler> disk_;
+  CommitMeter& meter_;
   const WriteClass kind_;
   UnwrittenLogs logs_;
 

@@ -339,13 +339,36 @@ Status SimDisk::truncate(FileFd fd, uint64_t size) {
   return {};
 }
 
+Status SimDisk::allocate(FileFd fd, uint64_t size) {
+  if (Status begun = begin_change(); !begun) return begun;
+  const FilePtr grown = file(fd);
+  if (size > grown->size()) grown->truncate(grown->size() + take_space(size - grown->size()));
+  world_.trace("allocate", grown->id(), size);
+  return grown->size() >= size ? Status() : sys_error(ENOSPC);
+}
+
+// As when ext4 fails to allocate blocks, a failure drops the dirty pages, and no later call reports it.
+Status SimDisk::start_write_back(FileFd fd, uint64_t /*position*/, uint64_t /*length*/) {
+  if (!powered()) return sys_error(EIO);
+  const FilePtr written = file(fd);
+  if (!is_at(written, sharing.drops) && !sync_fails()) return {};
+  world_.trace("drop pages", written->id());
+  written->drop_sync(written->begin_sync());
+  ++io_errors_;
+  return sys_error(EIO);
+}
+
+bool SimDisk::is_at(const FilePtr& file, const std::string& path) const {
+  return !path.empty() && find(path).value_or(Place{}).file == file;
+}
+
 // As in the kernel, a failure drops the dirty pages of the range, and the descriptor learns of it only once.
 Status SimDisk::write_back(FileFd fd, uint64_t position, uint64_t length) {
   if (!powered()) return sys_error(EIO);
   world_.count(Fault::kWritebackStep);
   world_.trace("write back", file(fd)->id(), position);
   Sync range = begin_sync(fd);
-  if (!sync_fails()) return tells_error(range) ? Status(sys_error(EIO)) : Status();
+  if (!is_at(range.of, sharing.loses) && !sync_fails()) return tells_error(range) ? Status(sys_error(EIO)) : Status();
   std::erase_if(range.contents->blocks, [&](const auto& block) {
     return block.number < position / kBlock || block.number * kBlock >= position + length;
   });

@@ -128,7 +128,9 @@ class SimDisk : public FileSystem {
   Status pwritev(FileFd fd, const iovec* pieces, int count, uint64_t position) override;
   Result<uint64_t> size(FileFd fd) override;
   Status truncate(FileFd fd, uint64_t size) override;
+  Status allocate(FileFd fd, uint64_t size) override;
   Status sync(FileFd fd) override;
+  Status start_write_back(FileFd fd, uint64_t position, uint64_t length) override;
   Status write_back(FileFd fd, uint64_t position, uint64_t length) override;
   uint64_t shrink_unlinked(FileFd fd, uint64_t bytes) override;
   Status rename(const std::string& from, const std::string& to) override;
@@ -219,6 +221,7 @@ class SimDisk : public FileSystem {
   void count_journal_write(const Write& write);
   void interrupt_writes();
   Result<Place> find(const std::string& path) const;
+  [[nodiscard]] bool is_at(const FilePtr& file, const std::string& path) const;
   // Counts one change of anything: EIO when there is no power for it, or as drawn.
   Status begin_change();
   bool powered() const { return !lost_power(); }

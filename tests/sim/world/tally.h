@@ -67,6 +67,7 @@ enum class Fault : size_t {
   kRoundsOutOfOrder,    // A round has completed before an earlier one.
   kCrashWithRounds,     // Several rounds were in flight.
   kCrashWithTail,
+  kCrashInGroupCommits,  // The busy logs had left the journal.
   kJournalReplay,       // A startup has restored records from a journal.
   kCrashInReplay,       // A crash interrupts a startup that has found a journal.
   kStartWithUnopenedLogs,
@@ -176,7 +177,8 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Fault::kCount)
     "crashes in a shutdown", "changed shard counts", "starts without a journal", "crashes with a resume point",
     "changes of flush.messages",
     "DeleteRecords requests", "deletions by retention", "journal writes", "journal wraps",
-    "rounds out of order", "crashes with several rounds", "crashes with tails", "replays",
+    "rounds out of order", "crashes with several rounds", "crashes with tails", "crashes in group commits",
+    "replays",
     "crashes in a replay", "starts with unopened logs", "exits with unopened logs", "reports of writeback pressure",
     "shared syncs", "writeback steps", "steps that shrink a deleted file",
     "expired locks", "renewed locks", "stale acknowledgements", "dropped share sessions", "rejected records",

@@ -110,12 +110,14 @@ class FaultyFiles final : public FileSystem {
     std::erase_if(bad_blocks, [&](uint64_t block) { return paths[fd].ends_with(".log") && block >= size; });
     return files_.truncate(fd, size);
   }
+  Status allocate(FileFd fd, uint64_t size) override { return files_.allocate(fd, size); }
   Status sync(FileFd) override {
     ++syncs;
     return sync_error == 0 ? Status() : sys_error(sync_error);
   }
   Status write_back(FileFd fd, uint64_t position, uint64_t length) override {
     writebacks.push_back({fd, position, length});
+    if (in_write_back) std::exchange(in_write_back, nullptr)();
     return writeback_error == 0 ? Status() : sys_error(std::exchange(writeback_error, 0));
   }
   uint64_t shrink_unlinked(FileFd fd, uint64_t bytes) override {
@@ -184,6 +186,7 @@ class FaultyFiles final : public FileSystem {
   int bulk_syncs = 0;
   std::set<std::string> bulk_synced;
   std::vector<FileRange> writebacks;
+  std::function<void()> in_write_back;  // The next write_back() calls it.
   int writeback_error = 0;  // Like the kernel, the next write_back() alone reports it.
   bool shrinks_files = false;  // Unlike the real call, it ignores other openers.
   std::vector<uint64_t> shrinks;
@@ -559,8 +562,8 @@ class Harness {
   }
   // Runs one iteration, and more while workers of the append path are busy and not held back.
   void turn() {
-    do loop->run_turn(false);
-    while (!io.holds_tasks && storage && storage->appends->has_jobs());
+    while (loop->run_turn(false) && !io.holds_tasks && storage && storage->appends->has_jobs()) {
+    }
   }
   // Until nothing happens: syncs end by themselves.
   void settle() {

@@ -28,7 +28,7 @@ namespace pelton::broker {
 namespace {
 
 constexpr int32_t kPartitions = 2;
-constexpr int kRecords = 1;
+constexpr int kRecords = 10;
 
 // A producer and a consumer of all partitions of a topic, who name it, or know its id and have a fetch session.
 class Clients {

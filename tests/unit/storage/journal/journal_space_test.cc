@@ -36,6 +36,19 @@ TEST(JournalSpace, SpaceThatIsAddedAfterAWrapIsUsedAtOnce) {
   EXPECT_EQ(write(space, 2), position_of(4));
 }
 
+TEST(JournalSpace, OnlyTheHolesThatNoRoundHasFilledGetZeros) {
+  JournalSpace space;
+  space.extend(position_of(2));
+  space.extend(position_of(6), /*is_hole=*/true);
+  write(space, 3);
+  const JournalExtent blocks = space.take_hole(2 * kJournalBlock).value();
+  EXPECT_EQ(blocks.position, position_of(3));
+  EXPECT_EQ(write(space, 1), position_of(5));
+  space.on_erased(blocks);
+  EXPECT_FALSE(space.take_hole(kJournalBlock));
+  EXPECT_EQ(space.room(), 2 * kJournalBlock);
+}
+
 TEST(JournalSpace, ACutDoesNotPassARoundInFlight) {
   JournalSpace space;
   space.extend(position_of(2));

@@ -50,6 +50,7 @@ TEST_F(HungDisk, ItsSyncsLeaveRoomForThoseOfAnotherDisk) {
   for (auto& log : logs) append_to(*log);
   h.append({});
   h.turn();
+  h.turn();  // The group of the hung disk has been written back.
   int healthy = 0;
   for (const test::Started& sync : h.io.started) healthy += h.io.fs.paths[sync.file].contains("/data/t-0/") ? 1 : 0;
   EXPECT_EQ(healthy, 1);

@@ -13,6 +13,7 @@
 
 #include "storage/dir/log_load.h"
 #include "storage/dir/log_move.h"
+#include "storage/file/tail_reserve.h"
 #include "storage/segment/read_windows.h"
 #include "tests/unit/storage/log/journal_fixture.h"
 
@@ -144,12 +145,18 @@ TEST_F(LogTail, BeyondTheBudgetBatchesAreWrittenAtOnce) {
   }
 }
 
-TEST_F(LogTail, ADiskWithoutRoomForAllTailsGetsNone) {
-  commit();
+TEST_F(LogTail, BeyondTheDisksReserveBatchesAreWrittenAtOnce) {
+  h.log->home()->tail_reserve->remove(h.io.fs);
   h.io.fs.reported_space = {.total_bytes = 1 << 30, .usable_bytes = 1 << 20};
-  idle();
   commit();
-  EXPECT_EQ(h.log->file_end().offset, 3);
+  EXPECT_EQ(h.log->file_end().offset, 2);
+  EXPECT_EQ(std::filesystem::file_size(h.dir / "data/.reserve.tails"), (1U << 20) / 32);
+  idle();
+  commit({.value_bytes = 15'000});
+  EXPECT_EQ(h.log->file_end().offset, 2);
+  commit({.value_bytes = 15'000});
+  EXPECT_EQ(h.log->file_end().offset, 4);
+  EXPECT_EQ(h.log->durable_end().offset, 4);
 }
 
 TEST_F(LogTail, ItOutlastsAShortageAndOnlyAppendsAreRefused) {
@@ -171,6 +178,8 @@ TEST_F(LogTail, ItOutlastsAShortageAndOnlyAppendsAreRefused) {
     idle();
     EXPECT_EQ(read_all(segment()), all);
     EXPECT_EQ(live_entries(), 0U);
+    commit();  // The reserve grows again.
+    idle();
   }
   EXPECT_FALSE(h.log->failed());
 }
@@ -212,6 +221,25 @@ TEST_F(LogTail, RetentionFreesItsSegmentWithoutWritingIt) {
   });
   while (h.log->apply_retention(h.io.wall_ms(), 3) > 0) pass_ms(1);
   EXPECT_EQ(h.storage->tail_budget->used, 0U);
+  h.io.fs.write_error = 0;
+  idle();
+  commit();
+  EXPECT_EQ(h.log->durable_end().offset, 4);
+}
+
+TEST_F(LogTail, AnAbortedTransactionInItDoesNotKeepItsSegment) {
+  commit({.producer_id = 5, .producer_epoch = 0, .sequence = 0, .transactional = true});
+  h.append_bytes(make_marker(5, 0, proto::ControlType::kAbort, 1), 0, AppendOrigin::kCoordinator);
+  run();
+  h.io.fs.write_error = ENOSPC;
+  idle();
+  ASSERT_EQ(h.log->file_end().offset, 1);
+  h.config.retention_ms = 1;
+  h.log->set_config(h.config);
+  run_until([&] {
+    h.log->apply_retention(h.io.wall_ms(), 3);
+    return !std::filesystem::exists(segment());
+  });
   h.io.fs.write_error = 0;
   idle();
   commit();

@@ -41,6 +41,7 @@ struct Disk : test::Harness {
     Paths paths;
     int64_t before = log->synced_end().offset;
     io.auto_complete = false;
+    turn();  // A group is written back before its first sync starts.
     for (turn(); !io.started.empty(); turn()) {
       most_in_flight = std::max(most_in_flight, io.started.size());
       EXPECT_EQ(log->synced_end().offset, before);
