@@ -414,6 +414,10 @@ class Loader {
       Status rebuilt = scan_segment(parts_, segment, ScanFor::kIndexes);
       if (rebuilt) rebuilt = segment.finish();
       if (!rebuilt) return failed(rebuilt.error());
+      // A log can roll at its recovery point, which then does not cover the indexes of the closed segment.
+      const bool rolled_there = !expected_.clean && index + 1 < parts_.segments.size() &&
+                                parts_.segments[index + 1].base_offset() == expected_.recovery_point;
+      if (rolled_there) continue;
       log_warn("Rebuilt the indexes of {}, which were missing or damaged", segment.path(kLogSuffix));
     }
     return {};

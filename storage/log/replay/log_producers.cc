@@ -137,7 +137,13 @@ Status ProducerLog::load(Log::Parts& log) {
     if (aborts->whole) replayed.emplace_back(i, std::move(*aborts));
   }
   if (Status repaired = repair_replayed_indexes(log, first, replayed); !repaired) return repaired;
+  const int64_t end = log.offsets.written_end().offset;
   for (const std::string& unusable : choice->unusable) {
+    // A crash can empty the snapshot of a roll at the recovery point, which no sync has covered yet.
+    if (unusable == log.segments.holding(end).path(kSnapshotSuffix) && log.segments.holding(end).base_offset() == end &&
+        read_file(log.files, unusable, 0)) {
+      continue;
+    }
     log_warn("{} is not a valid producer snapshot; the producer state was rebuilt from the batches", unusable);
     if (Status kept = keep_if_newer(log.files, unusable, kSnapshotVersion); !kept) return kept;
   }

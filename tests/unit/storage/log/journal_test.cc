@@ -461,6 +461,22 @@ TEST_F(JournalTest, ARollStaysInTheJournalAndItsSegmentIsCreatedAgain) {
   EXPECT_TRUE(h.append({.producer_id = 7, .producer_epoch = 0, .sequence = 0}).duplicate);
 }
 
+TEST_F(JournalTest, TheLostFilesOfARollAtTheRecoveryPointAreNoDamage) {
+  h.log_dir->note_checkpoints(std::vector<PartitionCheckpoint>{{h.id, 1, 0, 1, h.topic_id}});
+  ASSERT_TRUE(h.log_dir->sync_checkpoints());
+  roll();
+  lose_power();
+  for (const auto& entry : std::filesystem::directory_iterator(h.partition(""))) {
+    const std::string suffix = entry.path().extension();
+    if (suffix == kSnapshotSuffix || suffix == kTimeIndexSuffix) std::filesystem::resize_file(entry.path(), 0);
+  }
+  ASSERT_TRUE(replay());
+  testing::internal::CaptureStderr();
+  EXPECT_EQ((*load())->next_offset(), 2);
+  EXPECT_EQ(testing::internal::GetCapturedStderr(), "");
+  EXPECT_GT(std::filesystem::file_size(h.partition("00000000000000000000.timeindex")), 0U);
+}
+
 TEST_F(JournalTest, ASegmentThatNoLiveEntryBeginsIsNotCreated) {
   const std::string second = roll();
   idle();
