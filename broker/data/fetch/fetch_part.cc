@@ -1,5 +1,6 @@
 #include "broker/data/fetch/fetch_part.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 
@@ -14,6 +15,8 @@ namespace {
 
 // The further units of the work budget that a read with records costs. It searches the index and may copy the slice.
 constexpr size_t kCostOfRecords = 3;
+// The first records of a leader epoch make a follower write files. Its other partitions wait for the whole response.
+constexpr size_t kMaxBegunEpochs = 64;
 
 }  // namespace
 
@@ -29,7 +32,7 @@ void FetchPart::add(FetchSlot& slot) {
 void FetchPart::read() {
   if (reading_ == nullptr) return fetch_.on_part_read();
   BrokerShard& home = fetch_.home_;
-  bytes_ = 0;
+  bytes_ = begun_epochs_ = 0;
   overdue_ns_ = fetch_.overdue_ns_;
   waits_.skip_to(home.shard.loop().recent_ns());
   if (shard_ == home.shard.id()) {
@@ -122,7 +125,15 @@ bool FetchPart::read_slot(FetchSlot& slot) {
     }
     return false;
   }
-  if (partition != nullptr && attempt.prepare(fetch_.is_first_read())) attempt.read_cached(bytes_);
+  if (partition != nullptr && attempt.prepare(fetch_.is_first_read())) {
+    // The session moves the partitions that get no room ahead of the others.
+    const bool knows_epoch = slot.last_fetched_epoch >= 0 || slot.fetch_offset == 0;
+    const bool begins_epoch =
+        fetch_.limits_.follower >= 0 && knows_epoch && slot.last_fetched_epoch < partition->leader_epoch();
+    const bool has_room = !begins_epoch || begun_epochs_ < kMaxBegunEpochs;
+    attempt.read_cached(has_room ? bytes_ : std::max<uint64_t>(bytes_, fetch_.limits_.max_bytes));
+    if (begins_epoch && (slot.slice.length > 0 || slot.cold_bytes)) ++begun_epochs_;
+  }
   end_slot(slot);
   return true;
 }

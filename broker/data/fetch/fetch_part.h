@@ -67,6 +67,7 @@ class FetchPart {
   bool has_cold_slots_ = false;
   bool opens_requested_ = false;
   uint64_t bytes_ = 0;
+  size_t begun_epochs_ = 0;  // This many slots have records for a follower that lacks the present leader epoch.
   uint64_t overdue_ns_ = 0;  // It is a copy, because the origin may change that of the fetch.
   Waits waits_;
   Step next_step_ = nullptr;
