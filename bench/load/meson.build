@@ -64,6 +64,7 @@ load_names = [
   'overload',
   'paced_load',
   'raw_broker',
+  'raw_commits',
   'raw_delivery',
   'raw_handshake',
   'session_load',

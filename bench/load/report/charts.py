@@ -73,14 +73,16 @@ def svg(chart: Chart, document: Document) -> str:
     """Draws the cases that were measured in every series."""
     title = f"{chart.title} ({chart.better})"
     scale = "Logarithmic axis; lines span the rounds." if chart.logarithmic else "Each group has its own scale."
-    parts = [
-        _text(16, 26, title, 'font-size="15" font-weight="600"'),
-        _text(16, 46, f"{chart.note}, {version(document)}. {scale}", 'class="note"'),
-    ]
-    for index, series in enumerate(chart.series):
+    marks, y = (_ranges if chart.logarithmic else _bars)(chart, _measured_cases(chart, document))
+    return framed(title, f"{chart.note}, {version(document)}. {scale}", chart.series, marks, y)
+
+
+def framed(title: str, note: str, legend: tuple[Series, ...], marks: list[str], y: int) -> str:
+    """Returns the file of a chart whose marks end at the height `y`."""
+    parts = [_text(16, 26, title, 'font-size="15" font-weight="600"'), _text(16, 46, note, 'class="note"')]
+    for index, series in enumerate(legend):
         left = 16 + 150 * index
         parts += [_bar(left, 60, _BAR_HEIGHT, series), _text(left + 19, 71, series.name)]
-    marks, y = (_ranges if chart.logarithmic else _bars)(chart, _measured_cases(chart, document))
     parts += marks
     head = [
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{_WIDTH}" height="{y}" viewBox="0 0 {_WIDTH} {y}" '

@@ -3,6 +3,7 @@
 import collections
 import math
 
+from bench.load.suite import volume_steps
 from bench.load.suite.results import differ, pairs, ratio_terms, value
 
 Metric = collections.namedtuple("Metric", "title unit better says")
@@ -111,6 +112,8 @@ METRICS |= {name: Metric(title, unit, better, "") for name, (title, unit, better
     "cpu_ns_per_record": ("Client CPU per record", "CPU ns", LESS),
     "allocations_per_record": ("Allocations per record", "", LESS),
 }.items()}
+METRICS |= {volume_steps.metric(rank, rate): Metric(f"Latency at {rate} MB/s, {rank}", "µs", LESS, "")
+            for rate in volume_steps.RATES_MB_PER_S for rank in volume_steps.RANKS}
 
 
 # `verdict` is LESS or MORE, or None unless the rounds show a difference.

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from bench.load.suite import host, measure, paced_load, pair, volume_backlogs, volume_readers, volume_site
+from bench.load.suite import host, measure, paced_load, pair, volume_backlogs, volume_readers, volume_site, volume_steps
 from bench.load.suite.background_writes import Span, latencies_us, percentile
 from bench.load.suite.case import BROKERS, HEADLINE_ROUNDS, PELTONS, Case, Sample
 from bench.load.suite.context import MIB
@@ -238,6 +238,15 @@ def _load_cases() -> Iterator[Case]:
             yield _case(f"{event}-{name}", f"{_title(name)} after {text}", functools.partial(recover, name), [goal])
 
 
+def _steps_case() -> Case:
+    goals = [
+        _at_most(volume_steps.metric("p99", rate), 100_000, f"p99 at {rate} MB/s", "µs")
+        for rate in volume_steps.RATES_MB_PER_S
+    ]
+    label = f"a rate that rises in steps, to {volume_steps.PARTITIONS} partitions"
+    return _case("steps", label, volume_steps.rising, goals, (*BROKERS, "raw"))
+
+
 def _backlog_cases() -> Iterator[Case]:
     beside = [
         _at_most("p99_us", 100_000, "p99 of small writes", "µs"),
@@ -283,4 +292,4 @@ def _start_cases() -> Iterator[Case]:
         yield _case(f"power-loss-logs-of-{log_mb}-mb", label, functools.partial(_large_logs, log_mb), goals(2))
 
 
-CASES = [*_load_cases(), *_backlog_cases(), *_reader_cases(), *_start_cases()]
+CASES = [*_load_cases(), _steps_case(), *_backlog_cases(), *_reader_cases(), *_start_cases()]
