@@ -55,10 +55,10 @@ void TailReserve::grow(FileSystem& files, uint64_t budget_bytes) {
   next_growth_ns_ = 0;
 }
 
-bool TailReserve::spend(FileSystem& files, uint64_t bytes) {
+bool TailReserve::spend(FileSystem& files, uint64_t bytes, bool has_spent) {
   const std::scoped_lock lock(mutex_);
   room_ = 0;
-  if (size_ == 0) return false;
+  if (size_ == 0 || (has_spent && size_ < used())) return false;
   const uint64_t rest = in_blocks(size_ - std::min(size_, bytes));
   const Result<OpenFile> file = OpenFile::open(files, path_, OpenMode::kReadWrite);
   if (!file || !files.truncate(file->fd(), rest)) return false;

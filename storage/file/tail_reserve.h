@@ -31,8 +31,9 @@ class TailReserve {
   bool claim_growth(uint64_t now_ns);
   // The tails of all directories together take at most `budget_bytes`.
   void grow(FileSystem& files, uint64_t budget_bytes);
-  // Frees the space for a write of that many bytes, and returns false if none was left.
-  bool spend(FileSystem& files, uint64_t bytes);
+  // Frees the space for a write of that many bytes, and returns whether it has. Another process may take that space. A
+  // tail that `has_spent` before gets more only while the rest covers all other tails.
+  bool spend(FileSystem& files, uint64_t bytes, bool has_spent);
   // Frees all space, also that of an earlier process.
   void remove(FileSystem& files);
 

@@ -28,7 +28,7 @@ namespace {
 constexpr int32_t kKiB = 1024;
 constexpr int32_t kBatchBytes = 4 * kKiB;
 // Checks take equally long, and much longer than the network, so that their queue decides who is served.
-constexpr SimIo::Shape kShape{.cached = 1.0, .task_low_ns = 40 * kMilli, .task_high_ns = 50 * kMilli};
+constexpr SimIo::Shape kShape{.cached = 1.0, .task_low_ns = 45 * kMilli, .task_high_ns = 45 * kMilli};
 
 // A restarted broker with one topic, all of whose pages are cached. Each batch has one record.
 class Backlog {

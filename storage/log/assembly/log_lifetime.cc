@@ -6,6 +6,7 @@
 #include "reactor/base/log.h"
 #include "storage/file/directory_work.h"
 #include "storage/file/lookup_files.h"
+#include "storage/file/tail_reserve.h"
 #include "storage/log/core/log_parts.h"
 #include "storage/log/truncation/log_truncation.h"
 #include "storage/log/write/append_jobs.h"
@@ -80,6 +81,8 @@ Status Log::Parts::close() {
   }
   if (unmade) state.close();
   if (state.offline() || unmade) return {};  // Nothing was done with it, and its files stay as they are.
+  // On a full disk, this space lets the indexes and snapshots be written, so that the next start needs no recovery.
+  if (storage.closing && home->tail_reserve->tails()->used == 0) home->tail_reserve->remove(files);
   const bool lacks_tail = has_tail() || (!state.failed() && !state.closed() && SyncQueue::keeps_entries(*this));
   if (lacks_tail) {
     log_error(

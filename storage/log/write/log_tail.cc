@@ -21,9 +21,8 @@ constexpr uint32_t kTailBytes = uint32_t{128} << 10;
 // A log that could not use its tail writes directly for this long.
 constexpr uint64_t kTailPauseNs = 1'000'000'000;
 
-// Another process may take what a tail has freed of the reserve. The rest belongs to the other tails, so one that is
-// stuck gets no more.
-constexpr int kMaxSpendsPerTail = 2;
+// Another thread or process may take what a write has freed of the reserve.
+constexpr int kMaxSpendsPerWrite = 4;
 
 Segment& segment_of_tail(const Log::Parts& log) { return log.segments.holding(log.offsets.file_end().segment_base); }
 
@@ -128,14 +127,14 @@ TailWrite::TailWrite(Log::Parts& log, bool starts_writeback)
       path_(segment_of_tail(log).path(kLogSuffix)),
       home_(log.home),
       starts_writeback_(starts_writeback),
-      max_spends_(log.tail.stuck ? 0 : kMaxSpendsPerTail) {}
+      is_repeated_(log.tail.stuck) {}
 
 // While the directory is short of space, what is free belongs to the operations that free more.
 Status TailWrite::perform(FileSystem& files) {
   outcome_ = home_->short_of_space() ? sys_error(ENOSPC) : write(files);
-  for (int spent = 0; spent < max_spends_ && !outcome_ && !writeback_failed_; ++spent) {
+  for (int spent = 0; spent < kMaxSpendsPerWrite && !outcome_ && !writeback_failed_; ++spent) {
     const bool lacks_space = outcome_.error().code == ENOSPC || outcome_.error().code == EDQUOT;
-    if (!lacks_space || !home_->tail_reserve->spend(files, end_.position - position_)) break;
+    if (!lacks_space || !home_->tail_reserve->spend(files, end_.position - position_, is_repeated_ || spent > 0)) break;
     outcome_ = write(files);
   }
   return outcome_;

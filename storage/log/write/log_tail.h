@@ -56,7 +56,7 @@ class TailWrite {
   std::string path_;
   const LogHome* home_;
   bool starts_writeback_;
-  int max_spends_;
+  bool is_repeated_;
   bool writeback_failed_ = false;
   uint32_t calls_ = 0;
   Status outcome_ = sys_error(ENOMEM);  // This is the result if the task does not run.

@@ -44,4 +44,9 @@ std::vector<DirectedCase> pipeline_cases();
 // Returns the part of them in which one follower holds back a commit.
 std::vector<DirectedCase> stall_cases();
 
+// Otherwise the journal and the tails' reserve take the first appends to a full disk.
+inline void turn_tails_off(Script& s) {
+  for (const int32_t id : kBrokerIds) s.machine(id).process.shard(0).storage.tail_budget->limit = 0;
+}
+
 }  // namespace pelton::sim

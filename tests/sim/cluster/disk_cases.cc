@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "broker/replica/partition/replica.h"
+#include "storage/file/tail_reserve.h"
 #include "storage/format/checkpoint.h"
 #include "storage/log/core/log_findings.h"
 #include "tests/sim/cluster/directed_cases.h"
@@ -200,11 +201,6 @@ void require_handover(Script& s, int32_t from) {
   s.await_leader(s.state().leader);
 }
 
-// Otherwise the journal takes the first appends to a full disk.
-void turn_tails_off(Script& s) {
-  for (const int32_t id : kBrokerIds) s.machine(id).process.shard(0).storage.tail_budget->limit = 0;
-}
-
 // Returns when the next batch would join a tail on every broker.
 void create_with_journals(Script& s) {
   for (const int32_t id : kBrokerIds) {
@@ -222,6 +218,7 @@ void unwritable_tail_hands_over(Script& s) {
   create_with_journals(s);
   s.commit("b");
   s.require(s.replica(1, s.route)->log().file_end().offset == 1, "the batch is in the tail");
+  s.replica(1, s.route)->log().home()->tail_reserve->remove(s.machine(1).disk);
   s.machine(1).disk.set_space(0);
   s.await("a handover", [&] { return !has(s.state().isr, 1); });
   s.commit("c");

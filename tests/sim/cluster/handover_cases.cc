@@ -234,6 +234,7 @@ void require_no_withdrawal_to_dead_followers(Script& s, const std::function<void
 }
 
 void full_leader_needs_a_live_successor(Script& s) {
+  turn_tails_off(s);
   s.create();
   s.commit("a");
   require_no_withdrawal_to_dead_followers(s, [&] {
@@ -245,6 +246,7 @@ void full_leader_needs_a_live_successor(Script& s) {
 }
 
 void full_leader_hands_over_without_a_query(Script& s) {
+  turn_tails_off(s);
   s.create();
   s.commit("a");
   for (const int32_t follower : {2, 3}) s.network.reject(1, follower);
