@@ -162,7 +162,7 @@ def full_disk(context):
         with Connection(broker.port) as connection:
             topic_id = connection.create_topic("full", 2)
             _write(connection, topic_id, 0, 20, size=50000)
-            with open(filler, "wb") as file:
+            with open(filler, "wb", buffering=0) as file:
                 with contextlib.suppress(OSError):
                     while file.write(b"\0" * 65536):
                         file.flush()
