@@ -11,7 +11,7 @@ constexpr uint64_t kChoiceWindowNs = 100'000'000;
 // Until a disk has shown its speed, it is assumed to write this many smallest bounds a second, which is 120 MiB.
 constexpr double kAssumedBoundsPerSecond = 120;
 // A load below this part of that speed never leaves the journal.
-constexpr double kLightLoad = 0.1;
+constexpr double kLightLoad = 0.02;
 
 // Commits are slow if a byte waits longer than both of these. The second is a multiple of a sync on the unloaded disk.
 constexpr double kSlowCommitNs = 4'000'000;
@@ -23,6 +23,8 @@ constexpr double kCalmHeadroom = 1.2;
 // also come from the growth of a journal.
 constexpr double kQueueingFactor = 2;
 constexpr double kCapacityDecay = 1.0 / 8;
+// It moves this far while writers have to wait for the disk's budget.
+constexpr double kSaturatedCapacityDecay = 1.0 / 3;
 
 // These are parts of the capacity that two writes of the load would take. A trial needs the first one. Group commits
 // end below the third, and below the second even if earlier returns have failed.
@@ -171,7 +173,8 @@ void CommitChoice::judge_journal(const Window& last, const Window& recent, uint6
   if (now_ns >= changed_ns_ + kFailedReturnNs) has_returned_ = false;
   if (recent.wait_ns() < slow_ns) capacity_ = std::max(capacity_, kCalmHeadroom * traffic);
   if (slow_windows_ < kSlowWindowsBeforeTrial || windows_ < recent_.size()) return;
-  if (last.wait_ns() >= kQueueingFactor * slow_ns) capacity_ -= kCapacityDecay * (capacity_ - traffic);
+  const double decay = budget_.is_saturated() ? kSaturatedCapacityDecay : kCapacityDecay;
+  if (last.wait_ns() >= kQueueingFactor * slow_ns) capacity_ -= decay * (capacity_ - traffic);
   if (2 * last.per_second(last.medium_bytes + last.large_bytes) < kTrialUse * capacity_left(recent)) return;
 
   const bool is_same_load = recent.backlog() < kOtherLoad * before_trial_.backlog() &&

@@ -79,10 +79,12 @@ TEST(CommitChoice, ALoadJustBeyondTheJournalsLimitStaysInGroups) {
 }
 
 TEST(CommitChoice, ASlowDiskIsLearned) {
-  ModelledLoad load;
-  load.device_rate = 50;
-  EXPECT_GE(load.run(35, 60), 55'000);
-  EXPECT_LE(load.changes, 3);
+  for (const double device_rate : {50, 10}) {
+    ModelledLoad load;
+    load.device_rate = device_rate;
+    EXPECT_GE(load.run(0.7 * device_rate, 60), 55'000);
+    EXPECT_LE(load.changes, 3);
+  }
 }
 
 TEST(CommitChoice, GroupsThatMeasureWorseGetRareTrials) {
